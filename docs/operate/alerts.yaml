@@ -17,20 +17,20 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} drives are offline: bring them back before another one fails"
+          summary: "offline drives: {{ $value }}. Bring them back before another drive fails"
 
       - alert: SherdObjectsAtRisk
         expr: max without (instance, server, pod) (sherd_objects_below_full_redundancy > 0)
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} objects lack shards on some drive"
+          summary: "objects below full redundancy: {{ $value }}"
 
       - alert: SherdObjectsLost
         expr: max without (instance, server, pod) (sherd_lost_versions > 0 or sherd_quarantine_versions > 0)
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} versions cannot be read: see sherd lost and sherd quarantine"
+          summary: "unreadable versions: {{ $value }}. See sherd lost and sherd quarantine"
 
       - alert: SherdFull
         expr: |
@@ -54,14 +54,14 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "a target has refused {{ $value }} versions of {{ $labels.bucket }}: see sherd replicate failed"
+          summary: "versions of {{ $labels.bucket }} that a target has refused: {{ $value }}. See sherd replicate failed"
 
       - alert: SherdReplicationDiffers
         expr: max without (instance, server, pod) (sherd_replication_differences > 0)
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "a target differs in {{ $value }} versions of {{ $labels.bucket }}: see sherd replicate status"
+          summary: "versions of {{ $labels.bucket }} that differ at a target: {{ $value }}. See sherd replicate status"
 
       - alert: SherdQueueStuck
         expr: sherd_queue_stuck == 1
@@ -77,7 +77,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not replay the writes that {{ $labels.drive }} has missed: see sherd status"
+          summary: "{{ $labels.instance }} is not replaying the writes that {{ $labels.drive }} has missed: see sherd status"
 
       # Without a quorum most loops fail, and would bury SherdUnavailable.
       - alert: SherdLoopStuck
@@ -122,7 +122,7 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "the last pass of the scrub on pool {{ $labels.pool }}, set {{ $labels.set }} (from 0) began {{ $value | humanizeDuration }} ago"
+          summary: "the last scrub pass on pool {{ $labels.pool }}, set {{ $labels.set }} (from 0) began {{ $value | humanizeDuration }} ago"
 
       - alert: SherdScrubFoundDamage
         expr: increase(sherd_scrub_damaged_total[1d]) > 0
@@ -135,7 +135,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} cannot use a server of the KMS: encrypted objects may be unreadable"
+          summary: "{{ $labels.instance }} cannot use a KMS server: encrypted objects may be unreadable"
 
       # Certificates that live for days are renewed when a third of their life is left.
       - alert: SherdCertificateExpiring

@@ -47,8 +47,8 @@ test("a new store starts at the highest level, and an existing one keeps its own
 });
 
 test.each([
-  ["too old", OLD, /level 2, and this release runs level 1: install sherd \d.*Nothing was written/],
-  ["too new", { lowest: 3, highest: 4 }, /level 2, and this release runs level 3-4: .* one release at a time/],
+  ["too old", OLD, /level 2, and this release supports level 1: install sherd \d.*Nothing was written/],
+  ["too new", { lowest: 3, highest: 4 }, /level 2, and this release supports level 3-4: .* one release at a time/],
 ])("a build that is %s refuses the store for a single note, also without format.json", async (_, levels, message) => {
   const machine = await madeBy(NEW);
   const { disk, time } = machine;

@@ -145,7 +145,7 @@ test("a mover that would take the last room pauses, says why, and lets clients w
 
   await lab.time.pass(130_000);
   const [source] = await lab.do(lab.moves.status());
-  expect(source?.drain).toMatchObject({ obstacle: expect.stringContaining("left to clients"), isStuck: true });
+  expect(source?.drain).toMatchObject({ obstacle: expect.stringContaining("reserved for clients"), isStuck: true });
   await lab.do(putBytes(lab.pools, "client", Buffer.alloc(10_000)));
 
   lab.disk.fileSystem("/d1").vacate();

@@ -197,7 +197,7 @@ function refused(method: string, path: string, action: string, reason: string): 
 }
 
 const NO_INSPECT =
-  "The files of a drive are not exported. sherd inspect BUCKET/KEY shows what each drive has of a key.";
+  "The files of a drive are not exported. sherd inspect BUCKET/KEY shows an object's state on each drive.";
 const NO_DIAGNOSTICS = "This report is for the vendor of MinIO. sherd status --json describes the store.";
 
 export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
@@ -347,7 +347,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
     "POST",
     "force-unlock",
     "ForceUnlock",
-    "Locks cannot be broken. One expires two seconds after its holder dies.",
+    "Locks cannot be broken. A lock expires two seconds after its holder dies.",
   ),
   refused("GET", "inspect-data", "InspectData", NO_INSPECT),
   refused("POST", "inspect-data", "InspectData", NO_INSPECT),

@@ -54,7 +54,7 @@ function unknownCommand(name: string, positional: readonly string[]): UsageError
   }
 
   if (name === "mc") return new UsageError('the client is "sherd client"');
-  if (CLIENT_WORDS.includes(name)) return new UsageError(`"${name}" is a command of the client: sherd client ${name}`);
+  if (CLIENT_WORDS.includes(name)) return new UsageError(`"${name}" is a client command: sherd client ${name}`);
 
   const known = [...Object.keys(COMMANDS), "help", "version"].map((command) => `"${command}"`);
   return new UsageError(`unknown command "${name}"; ${nearestOrHelp(`"${name}"`, known, "sherd --help")}`);
@@ -134,7 +134,7 @@ function refuseForeignFlags(name: CommandName, flags: Flags): void {
 function refuseFlagVariables(env: Environment): void {
   for (const flag of OWN_FLAGS) {
     const name = `SHERD_${flag.toUpperCase().replaceAll("-", "_")}`;
-    if (env[name]) throw new UsageError(`${name} is no setting: unset it. Commands take the flag --${flag}`);
+    if (env[name]) throw new UsageError(`${name} is not a setting: unset it. Commands take the flag --${flag}`);
   }
 }
 

@@ -176,7 +176,7 @@ function shapesOf(pools: readonly PoolLayout[], resize: AskedResize): PlannedSha
 
 function nodeNote(host: string, { node }: ServerOptions): string {
   const which = node === null ? `taken to be ${host} (see --node)` : host;
-  return `Only the drives of this node, ${which}, were checked. The sizes assume that the others are like them`;
+  return `Only the drives of this node, ${which}, were checked. The sizes assume that the other nodes have similar drives`;
 }
 
 function takeoverNote(old: readonly string[], view: NodeView): string[] {
@@ -196,14 +196,14 @@ function estimateLines({ obstacles, moved, room }: Assessment, bandwidth: number
   const versions = moved.reduce((sum, { holding }) => sum + (holding.versions ?? 0), 0);
   const size = isCounted
     ? `about ${bytesText(bytes)} in ${counted(versions, "version")}`
-    : `at most ${bytesText(bytes)}, by what is used on the file systems`;
+    : `at most ${bytesText(bytes)}, estimated from the used space of the file systems`;
 
   // All sets move at the same time.
   const setBytes = Math.max(...moved.map(({ holding, sets }) => holding.dataBytes / sets.length));
   const time =
     bandwidth === 0
-      ? "as fast as the drives allow: the mover has no limit"
-      : `about ${durationText(setBytes / bandwidth)} at the mover's limit of ${bytesText(bandwidth)}/s for each set; ` +
+      ? "as fast as the drives allow: there is no bandwidth limit"
+      : `about ${durationText(setBytes / bandwidth)} at the bandwidth limit of ${bytesText(bandwidth)}/s for each set; ` +
         "longer with small objects or busy drives";
 
   const lines = [`to move  ${size}`, `time     ${time}`];
@@ -211,7 +211,7 @@ function estimateLines({ obstacles, moved, room }: Assessment, bandwidth: number
 
   const { neededBytes, roomBytes } = room.fullest;
   const figures = `the fullest drive needs about ${bytesText(neededBytes)} and has ${bytesText(roomBytes)}`;
-  return [...lines, `room     ${figures}, with what the mover frees and less a margin`];
+  return [...lines, `room     ${figures}, including space that the resize frees, minus a safety margin`];
 }
 
 /** What the resize would wait for, and only the operator can end. */
@@ -219,7 +219,7 @@ function waitLines({ obstacles, moved, deleteBytes }: Assessment, staleUploadMs:
   const { uploads, quarantined } = holdUpsOn((moved ?? []).flatMap(({ sets }) => sets));
   const isFull = obstacles.length === 0 && deleteBytes !== null && deleteBytes > 0;
   const waits = [
-    isFull && `room: it begins once you have deleted about ${bytesText(deleteBytes)} of objects`,
+    isFull && `room: the resize begins once you have deleted about ${bytesText(deleteBytes)} of objects`,
     uploads > 0 &&
       `${counted(uploads, "open upload")}: an idle upload expires after ${durationText(staleUploadMs / 1000)} ` +
         "(SHERD_API_STALE_UPLOADS_EXPIRY). `mc ls --recursive --incomplete ALIAS` lists uploads, except those begun " +
@@ -228,7 +228,7 @@ function waitLines({ obstacles, moved, deleteBytes }: Assessment, staleUploadMs:
       `${counted(quarantined.length, "version")} in quarantine, such as ${quarantined[0]}: ` +
         "restore or drop them with `sherd quarantine`",
   ].filter((wait) => wait !== false);
-  return waits.length === 0 ? [] : ["It would wait for:", ...waits.map((wait) => `  ${wait}`)];
+  return waits.length === 0 ? [] : ["The resize would wait for:", ...waits.map((wait) => `  ${wait}`)];
 }
 
 /** `sherd pool limit` takes precedence over the setting. One node of a cluster can rarely read what it has stored. */
@@ -250,8 +250,8 @@ function begunPlan(note: ResizeNote, { drives }: NodeView): ResizePlan {
   const { from, to } = last;
   const lines = [
     `a resize from ${from.join(" ")} to ${to.join(" ")} has begun, and \`sherd status\` shows its progress`,
-    "a return to MinIO is not possible until it has ended",
-    note.serial > last.serial ? "these arguments turn it back:" : "To turn it back:",
+    "a return to MinIO is not possible until the resize has ended",
+    note.serial > last.serial ? "these arguments revert the resize:" : "To revert the resize:",
     `  ${resizeCommand(to, from)}`,
   ];
   return { lines, verdict: "possible" };

@@ -49,7 +49,7 @@ function longerName(before: string, word: string): string {
   if (name === "config" || commandsIn(name).length > 0) return name;
 
   throw new UsageError(
-    `this client has no command "${typed}"; --help lists those that it has. The console and "sherd --help" have more`,
+    `this client has no command "${typed}"; --help lists the supported commands. The console and "sherd --help" have more`,
   );
 }
 

@@ -130,7 +130,7 @@ export class Call {
     if (this.text("older-than") === undefined && this.text("newer-than") === undefined) return () => true;
 
     return ({ modTimeMs }) => {
-      if (Number.isNaN(modTimeMs)) throw new ClientError("the server does not tell the object's age");
+      if (Number.isNaN(modTimeMs)) throw new ClientError("the server does not report the object's age");
       return modTimeMs <= beforeMs && modTimeMs > afterMs;
     };
   }

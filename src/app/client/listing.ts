@@ -44,7 +44,7 @@ async function* pastPages(place: RemotePath, request: RemoteListRequest, atMs: n
   for await (const page of presentPages(place, { ...request, scope: "versions", keysMax: undefined })) {
     const entries: ListEntry[] = [];
     for (const entry of page.entries) {
-      if (Number.isNaN(entry.modTimeMs)) throw new ClientError("the server does not tell the age of a version");
+      if (Number.isNaN(entry.modTimeMs)) throw new ClientError("the server does not report the age of a version");
       if (entry.modTimeMs > atMs) continue;
 
       if (request.scope === "versions" || (entry.key !== decidedKey && !entry.isMarker)) entries.push(entry);
@@ -74,7 +74,7 @@ async function* presentPages({ server, bucket }: RemotePath, request: RemoteList
     const next = { ...request, encodesKeys: true, position };
     const page = await server.retry(() => server.bucket(bucket).list(next, { signal }));
     if (page.isTruncated && (page.next === undefined || Bun.deepEquals(page.next, position))) {
-      throw new ClientError(`the listing of ${bucket} breaks off`);
+      throw new ClientError(`the listing of ${bucket} is truncated`);
     }
 
     yield page;
@@ -144,7 +144,7 @@ export async function* uploadsAt(
     if (textOf(xml, "IsTruncated") !== "true") return;
 
     const next = { "key-marker": keyIn(xml, "NextKeyMarker"), "upload-id-marker": textOf(xml, "NextUploadIdMarker") };
-    if (Bun.deepEquals(next, position)) throw new ClientError(`the listing of ${bucket} breaks off`);
+    if (Bun.deepEquals(next, position)) throw new ClientError(`the listing of ${bucket} is truncated`);
     position = next;
   }
 }

@@ -53,7 +53,7 @@ export function remotePlaceOf(call: Call, operand: string): RemotePath {
   const place = placeOf(call, operand);
   if (place.kind === "remote") return place;
   if (/^[^/]*:.*@/.test(operand))
-    throw new ClientError("that is no alias; an address with keys begins with http:// or https://");
+    throw new ClientError("that is not an alias; an address with keys begins with http:// or https://");
   throw new ClientError(`there is no alias "${operand.split("/")[0]}": run "${call.program} alias set"`);
 }
 

@@ -23,7 +23,8 @@ export async function runMc(program: string, argv: readonly string[], shell: She
       return call.has("help") ? 0 : 1;
     }
 
-    if (shell.env["SHERD_DRY_RUN"]) throw new UsageError("SHERD_DRY_RUN is no setting: unset it, and give --dry-run");
+    if (shell.env["SHERD_DRY_RUN"])
+      throw new UsageError("SHERD_DRY_RUN is not a setting: unset it, and give --dry-run");
 
     await given.command.run(call);
     return call.hasFailed ? 1 : 0;

@@ -26,7 +26,7 @@ export const CLUSTER_OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "HOST:PORT",
-    help: "which of the hosts in the arguments is this node; needed only if it cannot reach itself there",
+    help: "the host in the arguments that is this node; needed only if the node cannot reach itself at that address",
   }),
   processes: row({
     flag: "processes",
@@ -44,7 +44,7 @@ export const CLUSTER_OPTIONS = {
     schema: integerBetween(0, CORES_MAX),
     fallback: "0",
     value: "N",
-    help: "cores from which the default numbers of processes and threads follow; 0 means those that are available",
+    help: "number of CPU cores to assume for the defaults of --processes and --codec-threads; 0 detects the number",
   }),
   clusterSecret: row({
     flag: null,
@@ -63,6 +63,8 @@ export const CLUSTER_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "send large objects between nodes without encryption: whoever is on the path can read and change them",
+    help:
+      "send large objects between nodes without encryption; " +
+      "anyone on the network path can read and change the data",
   }),
 } as const;

@@ -24,11 +24,12 @@ function poolLines(
 ): readonly string[] {
   const { endpoints, setSize, setCount } = layout;
   const sets = Array.from({ length: setCount }, (_, s) => endpoints.slice(s * setSize, (s + 1) * setSize));
+  const drives = counted(endpoints.length, "drive");
   const nodes = new Set(endpoints.map((endpoint) => hostOf(endpoint).name)).size;
 
   const parity = classes.standardParity;
   const spare = spareForWrites(setSize, parity);
-  const offlineMax = (drives: number): number => nodesOffline(layout, drives, hostOf);
+  const offlineMax = (count: number): number => nodesOffline(layout, count, hostOf);
 
   const largest = Math.max(...sets.flatMap((set) => drivesByNode(set, hostOf)));
   const isRaised = classes.reducedCoversNode === true && largest <= parity;
@@ -40,7 +41,7 @@ function poolLines(
   };
   return [
     `pool ${index + 1}: ${layout.argument}`,
-    `  ${endpoints.length} drives on ${counted(nodes, "node")}, ${counted(setCount, "erasure set")} of ${setSize}`,
+    `  ${drives} on ${counted(nodes, "node")}, ${counted(setCount, "erasure set")} of ${setSize}`,
     ...protectionLines(layout, { ...classes, reducedParity }),
     `  any ${counted(offlineMax(parity), "node")} may be offline for reads, ${offlineMax(spare)} for writes`,
     ...sets.map((set, s) => `  set ${s + 1}: ${set.map(named).join(" ")}`),

@@ -23,7 +23,9 @@ export const CONSOLE_OPTIONS = {
     schema: onOff,
     fallback: "on",
     value: null,
-    help: "offer administration in the web console; off leaves buckets, files, and each person's own keys and links",
+    help:
+      "show the console's administration pages; with off, users manage only buckets, files, " +
+      "and their own keys and links",
   }),
   browser: row({
     flag: null,
@@ -49,7 +51,7 @@ export const CONSOLE_OPTIONS = {
     fallback: "",
     ifInvalid: "",
     value: "URL",
-    help: "public URL of the console, as the target of that redirect",
+    help: "public URL of the console, to which browsers are redirected from the S3 port",
   }),
   browserSessionMs: row({
     flag: null,
@@ -58,7 +60,7 @@ export const CONSOLE_OPTIONS = {
     fallback: "",
     ifInvalid: "12h",
     value: "DURATION",
-    help: "longest life of a session of the console, from 15m to 12h",
+    help: "maximum duration of a console session, from 15m to 12h",
   }),
   serverUrl: row({
     flag: null,

@@ -3,7 +3,9 @@
  * the same as MinIO's, because the position of a drive determines its data (docs/internals/format.md §2.1). Throws
  * EndpointsError.
  */
+
 import { OperatingError } from "#base/core/errors.ts";
+import { counted } from "#base/core/formats/counted.ts";
 
 export class EndpointsError extends OperatingError<"BadEndpoints"> {}
 
@@ -183,7 +185,7 @@ export function setSizeOf(
   if (setDriveCount > 0) {
     if (!candidates.includes(setDriveCount)) {
       fail(
-        `${argument}: ${total} drives do not make sets of ${setDriveCount}; possible sizes are ${candidates.join(", ")}`,
+        `${argument}: ${counted(total, "drive")} cannot form sets of ${setDriveCount}; possible sizes are ${candidates.join(", ")}`,
       );
     }
     return setDriveCount;

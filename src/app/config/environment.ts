@@ -74,7 +74,10 @@ const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
     "MinIO's commercial KMS is not supported; the built-in one, KES and Vault are",
   ],
   [/^MINIO_(?:KMS|SSE)_MASTER_KEY(?:_FILE)?$/, "this form of a master key is not supported; see SHERD_KMS_SECRET_KEY"],
-  [/^MINIO_(?:SSE_VAULT|KMS_VAULT_(?:APPROLE|NAMESPACE))(?:_|$)/, "Vault is reached with a token, and no namespace"],
+  [
+    /^MINIO_(?:SSE_VAULT|KMS_VAULT_(?:APPROLE|NAMESPACE))(?:_|$)/,
+    "Vault is supported only with a token and without a namespace",
+  ],
   [
     /^MINIO_IAM_(?:PLUGIN|OPA)_URL$/,
     "external policy engines are not supported, and ignoring them would allow more access",

@@ -38,7 +38,9 @@ export const FRONT_OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "FILE",
-    help: "program to run once the server serves, with root's keys in AWS's variables; its failure stops the server",
+    help:
+      "program to run after startup, with the root credentials in the AWS environment variables; " +
+      "if the program fails, the server stops",
   }),
   acceptClock: row({
     flag: "accept-clock",
@@ -56,7 +58,7 @@ export const FRONT_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "write nothing to the drives, and change nothing elsewhere",
+    help: "change nothing on the drives or on other servers",
   }),
   acceptCopy: row({
     flag: "accept-copy",
@@ -65,7 +67,9 @@ export const FRONT_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "for one start: these copied or moved drives replace the original, and may delete in its tiers and targets",
+    help:
+      "for one start: confirm that these copied or moved drives replace the original store, " +
+      "which allows deletes in tiers and replication targets",
   }),
   acceptLoss: row({
     flag: "accept-loss",
@@ -74,6 +78,8 @@ export const FRONT_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "for one start: accept that drives are permanently lost, and give up the data that only they had",
+    help:
+      "for one start: give up the data on permanently lost drives, and merge stale drives, " +
+      "which can restore deleted objects",
   }),
 } as const;

@@ -21,7 +21,9 @@ export const MAINTENANCE_OPTIONS = {
     schema: durationMs,
     fallback: "1h",
     value: "DURATION",
-    help: "pause between the scanner's rounds, which check 10,000 keys of each set, and between sweeps of old uploads",
+    help:
+      "pause between scanner rounds (each checks 10,000 keys per erasure set), " +
+      "and between cleanups of abandoned uploads",
   }),
   scanGraceMs: row({
     flag: "scanner-grace",
@@ -39,7 +41,9 @@ export const MAINTENANCE_OPTIONS = {
     schema: integerBetween(0, 3650),
     fallback: "30",
     value: "N",
-    help: "scrub period: every shard is read and verified once in this many days; 0 disables this, the only full pass",
+    help:
+      "read and verify every shard once in this many days; " +
+      "0 disables the scrub, which is the only check of all data",
   }),
   scrubBytesPerSecond: row({
     flag: "scrub-bandwidth",
@@ -57,7 +61,7 @@ export const MAINTENANCE_OPTIONS = {
     schema: optionalSizeBytes.transform((bytes) => bytes ?? 0),
     fallback: "100MiB",
     value: "SIZE",
-    help: "bytes per second that a drain or rebalance copies from each set; 0 = no limit",
+    help: "maximum bytes per second that a resize, drain or rebalance copies from each erasure set; 0 means no limit",
   }),
   staleUploadMs: row({
     flag: null,

@@ -45,7 +45,7 @@ import { PROTECTION_OPTIONS } from "./protection-options.ts";
 import { SFTP_OPTIONS } from "./sftp-options.ts";
 import { UsageError } from "./usage-error.ts";
 
-const OPTIONS = {
+export const OPTIONS = {
   address: row({
     flag: "address",
     env: "ADDRESS",
@@ -62,7 +62,9 @@ const OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "DIR",
-    help: "TLS certificates in MinIO's layout: public.crt, private.key, and a subdirectory for each additional host name",
+    help:
+      "TLS certificates in MinIO's layout: public.crt, private.key, " +
+      "and a subdirectory for each additional host name",
   }),
   json: row({
     flag: "json",
@@ -137,7 +139,7 @@ const OPTIONS = {
     schema: wordList,
     fallback: "",
     value: "SUB-SYSTEM,…",
-    help: "start although MinIO has stored these protections, which sherd lacks; for example policy_plugin",
+    help: "start even though MinIO's stored settings enable these unsupported security features, such as policy_plugin",
   }),
   stsDurationMs: row({
     flag: null,
@@ -146,7 +148,7 @@ const OPTIONS = {
     fallback: "",
     ifInvalid: "1h",
     value: "DURATION",
-    help: "longest life of temporary keys, from 15m; a request for more gets this",
+    help: "maximum lifetime of temporary credentials, at least 15m; longer requests are shortened to this value",
   }),
   domains: row({
     flag: null,
@@ -182,7 +184,9 @@ const OPTIONS = {
     schema: oneOf(["BucketOwnerEnforced", "BucketOwnerPreferred", "ObjectWriter"]),
     fallback: "BucketOwnerEnforced",
     value: "RULE",
-    help: "BucketOwnerEnforced: no ACLs; ObjectWriter: ACLs, and each user is a separate account",
+    help:
+      "default object ownership: BucketOwnerEnforced disables ACLs; BucketOwnerPreferred enables ACLs; " +
+      "ObjectWriter also makes each user a separate account",
   }),
   versionActions: row({
     flag: null,
@@ -191,7 +195,9 @@ const OPTIONS = {
     schema: oneOf(["either", "aws"]),
     fallback: "either",
     value: "RULE",
-    help: "aws: a version id requires s3:GetObjectVersion and similar; either: the plain action is also enough",
+    help:
+      "permission for requests with a version ID: aws requires a version action such as s3:GetObjectVersion; " +
+      "either also accepts the plain action, such as s3:GetObject",
   }),
   replicationWildcard: row({
     flag: null,
@@ -200,7 +206,7 @@ const OPTIONS = {
     schema: oneOf(["off", "unlocked", "on"]),
     fallback: "unlocked",
     value: "off|unlocked|on",
-    help: "whether s3:* lets a user send replicas; unlocked: only to buckets without object lock",
+    help: "whether s3:* includes the permission to send replicas; unlocked means only to buckets without object lock",
   }),
   tierCompliance: row({
     flag: null,
@@ -218,7 +224,9 @@ const OPTIONS = {
     schema: destinationList,
     fallback: "",
     value: "HOST[:PORT],…",
-    help: "the only servers that batch jobs, and new targets, tiers and identity providers may name; default: any",
+    help:
+      "allowlist of servers for batch jobs and for new targets, tiers and identity providers; " +
+      "by default, any server is allowed",
   }),
   leadingSlashes: row({
     flag: null,
@@ -269,7 +277,9 @@ const OPTIONS = {
     schema: storageClassText,
     fallback: "",
     value: "EC:N",
-    help: "parity of objects stored as REDUCED_REDUNDANCY; default EC:1, in a cluster enough for one node",
+    help:
+      "parity of objects stored as REDUCED_REDUNDANCY; " +
+      "the default is EC:1, or in a cluster enough to lose one node",
   }),
   storageClassOptimize: row({
     flag: null,
@@ -278,7 +288,9 @@ const OPTIONS = {
     fallback: "availability",
     ifInvalid: "availability",
     value: "availability|capacity",
-    help: "extra parity: one shard per offline drive, or the minimum",
+    help:
+      "extra parity for writes while drives are offline: availability adds one shard per offline drive, " +
+      "and capacity adds the minimum",
   }),
   inlineBlockBytes: row({
     flag: null,
@@ -303,7 +315,7 @@ const OPTIONS = {
     schema: spacedWords,
     fallback: "",
     value: "OLD",
-    help: "the previous arguments, separated by spaces: move all objects from those drives to the ones named now",
+    help: "move all objects to the drives named now; OLD is the previous drive arguments, separated by spaces",
   }),
   codecThreads: row({
     flag: "codec-threads",
@@ -347,7 +359,9 @@ const OPTIONS = {
     schema: integerBetween(1, 1_000_000),
     fallback: "16384",
     value: "N",
-    help: "maximum open connections, if memory and file descriptors allow; above it, idle connections are closed",
+    help:
+      "maximum open connections, if memory and file descriptors allow; " +
+      "above this limit, idle connections are closed",
   }),
   trustedProxies: row({
     flag: "trusted-proxies",
@@ -414,7 +428,9 @@ const OPTIONS = {
     schema: optionalDurationMs,
     fallback: "",
     value: "DURATION",
-    help: "how long to wait for drives locked by another process (default: server --shutdown-timeout + 30s, drive repair 5s, others 0s)",
+    help:
+      "how long to wait for drives that another process has locked; " +
+      "the default is --shutdown-timeout plus 30s for the server, 5s for drive repair, and otherwise 0s",
   }),
   logSizeBytes: row({
     flag: "log-size",
@@ -440,7 +456,9 @@ const OPTIONS = {
     schema: waitMs,
     fallback: "1m",
     value: "DURATION",
-    help: "how long a small write stays only in the commit log; if it is deleted or overwritten sooner, no file is created",
+    help:
+      "how long a small write stays only in the commit log; " +
+      "no file is created for an object that is deleted or overwritten sooner",
   }),
 } as const;
 
@@ -597,7 +615,9 @@ function withoutOldCredentials(env: Environment): Environment {
   // Whoever sets one with SHERD_ expects it to win over a default of an image.
   const [own] = set.find(([name]) => OLD_ROOT_VARIABLE.test(name) && name.startsWith("SHERD_")) ?? [];
   if (own !== undefined && current.startsWith("MINIO_")) {
-    throw new UsageError(`${own} would be ignored beside ${current}: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD`);
+    throw new UsageError(
+      `${own} would be ignored because ${current} is set: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD`,
+    );
   }
 
   return Object.fromEntries(set.filter(([name]) => !OLD_ROOT_VARIABLE.test(name)));

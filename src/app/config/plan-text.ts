@@ -78,7 +78,7 @@ function poolLines(index: number, layout: PoolLayout, classes: PlanClasses, { sh
 
   return [
     `pool ${index + 1}: ${layout.argument}`,
-    `  ${layout.endpoints.length} drives, ${counted(setCount, "erasure set")} of ${setSize}`,
+    `  ${counted(layout.endpoints.length, "drive")}, ${counted(setCount, "erasure set")} of ${setSize}`,
     ...protectionLines(layout, classes),
     `  ${bytesText(usable.totalBytes)} usable of ${bytesText(raw)}, ${bytesText(usable.freeBytes)} of it free`,
     ...sets.map((set, s) => `  set ${s + 1}: ${states(set)}`),
@@ -95,7 +95,7 @@ export function protectionLines({ setSize }: Pick<PoolLayout, "setSize">, classe
   return [
     `  EC:${parity}: ${data} data + ${parity} parity shards, ${percent} % of the bytes usable` +
       ` (REDUCED_REDUNDANCY EC:${classes.reducedParity})`,
-    `  of each set ${counted(parity, "drive")} may fail for reads, ${spareForWrites(setSize, parity)} for writes`,
+    `  in each set, ${counted(parity, "drive")} may fail for reads, ${spareForWrites(setSize, parity)} for writes`,
   ];
 }
 

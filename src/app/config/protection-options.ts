@@ -12,7 +12,9 @@ export const PROTECTION_OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "NAME:BASE64",
-    help: "master key of the built-in KMS for objects, identities and configuration: name and 32 bytes in base64; of several, separated by commas, the first is for new data",
+    help:
+      "master key that encrypts objects, identities and settings: a name and 32 bytes in base64; " +
+      "if you list several keys, separated by commas, the first key encrypts new data",
     secret: true,
   }),
   acceptKeyLoss: row({
@@ -22,7 +24,9 @@ export const PROTECTION_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "start with a new master key because the old one is lost, and set aside the users and settings that it sealed; ignored if the previous start had it too",
+    help:
+      "for one start: continue without a lost master key, " +
+      "and set aside the users and settings that the lost key encrypted",
   }),
   kmsAutoEncryption: row({
     flag: null,

@@ -51,6 +51,8 @@ export const SFTP_OPTIONS = {
     schema: sftpSettings,
     fallback: "",
     value: "KEY=VALUE",
-    help: "serve SFTP; repeat it for address, ssh-private-key (required), trusted-user-ca-key and the keys in docs/features/sftp.md",
+    help:
+      "serve SFTP; repeat the flag for each key: ssh-private-key (required), address, " +
+      "trusted-user-ca-key and the others in docs/features/sftp.md",
   }),
 };

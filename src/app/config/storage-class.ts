@@ -2,7 +2,9 @@
  * Parity of the two storage classes in each pool: parses `EC:M`, chooses defaults by set size, and checks the rules for
  * both (docs/internals/format.md §2.2). Throws StorageClassError.
  */
+
 import { OperatingError } from "#base/core/errors.ts";
+import { counted } from "#base/core/formats/counted.ts";
 import type { PoolLayout } from "./endpoints.ts";
 
 export class StorageClassError extends OperatingError<"BadStorageClass"> {}
@@ -93,5 +95,6 @@ function parityMaxOf(setSize: number): number {
 }
 
 function checkParity(name: string, parity: number, setSize: number): void {
-  if (parity > parityMaxOf(setSize)) fail(`${name} EC:${parity} is more than half of a set of ${setSize} drives`);
+  if (parity > parityMaxOf(setSize))
+    fail(`${name} EC:${parity} is more than half of a set of ${counted(setSize, "drive")}`);
 }

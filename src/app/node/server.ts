@@ -127,7 +127,7 @@ function mustStop({ store, peerNodes, log }: BuiltNode): Promise<StopReason> {
   });
 
   const oldCopies = Promise.race(store.sets.map(({ hintStore }) => hintStore.refusal)).then((message): StopReason => {
-    log.error("drives are old copies", { message });
+    log.error("stale drives detected", { message });
     return "old copies";
   });
 

@@ -25,7 +25,7 @@ export function buildName({ version, commit }: Build): string {
 
 /** Such as "wire 12-13, level 1, drive format 3". */
 export function versionsText({ wire, levels, driveFormat }: Build): string {
-  return `wire ${rangeText(wire)}, level ${rangeText(levels)}, drive format ${driveFormat}`;
+  return `wire ${rangeText(wire)}, feature level ${rangeText(levels)}, drive format ${driveFormat}`;
 }
 
 /** The highest version in both ranges; null = there is none. */

@@ -10,8 +10,8 @@ export const FIRST_LEVEL = 1;
  * subject, such as "the store". `release`: one that is known to run the level.
  */
 export function levelRefusal(level: number, levels: VersionRange, release = ""): string | null {
-  const found = `is at level ${level}, and this release runs level ${rangeText(levels)}`;
-  const wanted = release === "" ? `a release that runs level ${level}` : `sherd ${release}`;
+  const found = `is at feature level ${level}, and this release supports level ${rangeText(levels)}`;
+  const wanted = release === "" ? `a release that supports level ${level}` : `sherd ${release}`;
 
   if (level > levels.highest) return `${found}: install ${wanted}`;
   if (level < levels.lowest) return `${found}: install ${wanted}, and upgrade one release at a time`;

@@ -116,7 +116,7 @@ export class Semaphore {
 
     for (const { preempt, request } of chosen) {
       if (preempt !== undefined) preempt();
-      else request?.cutOff("it took long while other requests needed what it held");
+      else request?.cutOff("the request held a shared resource for too long while others waited");
     }
   }
 
@@ -128,7 +128,7 @@ export class Semaphore {
     if (holder === undefined) return;
 
     this.waiting.postpone(holder); // or its own next request would get the units
-    holder.request?.cutOff("its turn was over, and others had nothing");
+    holder.request?.cutOff("the request was preempted for clients that had no share of the resource");
   }
 
   private serve(): void {

@@ -136,7 +136,7 @@ function checked(element: XmlElement, id: string, tiers: ReadonlySet<string>): L
   if (firstChild(element, "Prefix") !== undefined && (firstChild(element, "Filter")?.children.length ?? 0) > 0) {
     throw malformed("A rule has a Filter, or the Prefix of older clients, and not both.");
   }
-  if (hasStrayCondition(element)) throw malformed("A condition of the filter is not in its place.");
+  if (hasStrayCondition(element)) throw malformed("A filter condition is in the wrong element.");
 
   const transitions = transitionsOf(element);
   if (transitions.some(({ tier }) => !tiers.has(tier))) {

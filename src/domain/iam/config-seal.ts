@@ -31,11 +31,11 @@ export class ConfigSeal {
       if (kms !== null) return await openDocument(kms, codec, path, stored);
       throw new SealError(
         "NoKey",
-        `${path} is sealed by a KMS, but none is configured: set the MINIO_KMS_… variables that MinIO had`,
+        `${path} is encrypted by a KMS, but none is configured: set the MINIO_KMS_… variables that MinIO had`,
       );
     }
 
-    if (!looksSealed(stored)) throw new SealError("Malformed", `${path} is neither text nor sealed`);
+    if (!looksSealed(stored)) throw new SealError("Malformed", `${path} is neither text nor encrypted`);
     return await envelope.open(`${rootUser}:${rootPassword}`, stored);
   }
 

@@ -340,7 +340,7 @@ export class IamStore implements Identities, IamWriter {
         throw new FormatError(`${path} is damaged: ${error.message}`);
       }
 
-      this.options.log.error("identity document is damaged", { path, message: error.message });
+      this.options.log.error("stored identity is damaged", { path, message: error.message });
       if (name.type === "policy") state.setPolicy(name.name, { document: {}, createdNs: 0n, updatedNs: 0n });
     }
   }

@@ -61,7 +61,8 @@ async function warnOfUnknownParents({ state, options: { root, log, clock } }: Ia
     unknown.getOrInsert(parentUser, { first: accessKey, keys: 0 }).keys++;
   }
 
-  const message = "these keys are refused. If this was the name of root, start once with it, and rename root then";
+  const message =
+    "these keys are refused. If this was the name of root, start once with that name, and then rename root";
   for (const [parent, { keys, first }] of unknown) {
     log.warn("access keys of an unknown user", { parent, keys, first, message });
   }

@@ -86,7 +86,7 @@ export class BuiltinKms implements Kms {
         ? new KmsError("KeyExists", `The master key ${keyId} exists.`)
         : new KmsError(
             "NotSupported",
-            "The built-in KMS has the master keys of its setting; creating one needs KES or Vault.",
+            "The built-in KMS cannot create master keys. Add the key to SHERD_KMS_SECRET_KEY, or use KES or Vault.",
           ),
     );
   }
@@ -111,7 +111,7 @@ export class BuiltinKms implements Kms {
     }
 
     const at = ciphertext.length - IV_BYTES - NONCE_BYTES;
-    if (at < 0) throw new KmsError("CannotDecrypt", "A sealed data key is too short to be one.");
+    if (at < 0) throw new KmsError("CannotDecrypt", "An encrypted data key is too short.");
     const nonce = ciphertext.subarray(at + IV_BYTES);
     const key = sealingKey(master, ciphertext.subarray(at, at + IV_BYTES));
     return { aead: { cipher: "AES-256-GCM", key, nonce }, sealed: ciphertext.subarray(0, at) };

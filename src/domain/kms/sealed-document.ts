@@ -99,7 +99,7 @@ async function openKey(kms: Kms, keyId: string, kmsKey: Uint8Array, path: string
 
 function damaged(why: string, cause?: unknown): KmsError {
   const options = cause === undefined ? undefined : { cause };
-  return new KmsError("CannotDecrypt", `A sealed document cannot be decrypted: ${why}.`, {}, options);
+  return new KmsError("CannotDecrypt", `A system object cannot be decrypted: ${why}.`, {}, options);
 }
 
 interface ParsedDocument {

@@ -69,7 +69,7 @@ export function textOf(alert: Alert): string {
   const change =
     previousState === alert.state
       ? "The list of problems has changed."
-      : `The state before was ${LABELS[previousState]}.`;
+      : `The previous state was ${LABELS[previousState]}.`;
   const origin = type === "test" ? "This is only a test." : change;
   lines.push(`${origin} Seen by ${node} at ${time.slice(0, 19).replace("T", " ")} UTC.`);
   return lines.join("\n");

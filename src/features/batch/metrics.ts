@@ -18,7 +18,7 @@ function batchFamilies({ gauge, counter }: Families, jobs: BatchFacts): void {
   for (const [type, own] of Map.groupBy(jobs, (job) => job.type)) {
     const each = (name: "objects" | "objectsFailed"): MetricRow[] =>
       own.map(({ bucket, id, counts }) => [{ bucket, jobId: id }, counts[name]]);
-    counter(`minio_bucket_batch_${type}_objects`, "Versions that the batch job has done", each("objects"));
+    counter(`minio_bucket_batch_${type}_objects`, "Versions that the batch job has processed", each("objects"));
     counter(
       `minio_bucket_batch_${type}_objects_failed`,
       "Versions that the batch job failed on",

@@ -31,7 +31,7 @@ export const TEMPLATES: Readonly<Record<JobType, string>> = {
       # metadata: [{key: content-type, value: "image/*"}]   # all of these
       # size: {greaterThan: 1MiB, lessThan: 1GiB}
       purge:
-        retainVersions: 1         # the newest versions to keep; 0 removes all of them for good
+        retainVersions: 1         # the newest versions to keep; 0 removes all of them permanently
 ${ENDING.replace(/^/gm, "  ")}
 `,
   keyrotate: `keyrotate:

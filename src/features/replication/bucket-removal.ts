@@ -1,6 +1,7 @@
 /** Tombstones are invisible to clients but keep a bucket's directories alive, so DeleteBucket has to deal with them. */
 
 import { NEVER_ABORTED } from "#base/core/cancellation.ts";
+import { counted } from "#base/core/formats/counted.ts";
 import { forEachLimit } from "#base/core/map-limit.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
@@ -51,7 +52,7 @@ export async function requirePurgesSent(bucket: Bucket, deps: RemovalDeps): Prom
   const unsent = await awaitPurges(`${bucket.name}/`, arns, deps);
   if (unsent === 0) return;
 
-  const message = `The bucket has ${unsent} deletions that are not replicated yet. Wait, or remove its replication rules.`;
+  const message = `The bucket has ${counted(unsent, "deletion")} still to replicate. Wait, or remove its replication rules.`;
   throw new ObjectError("BucketNotEmpty", message, { bucket: bucket.name });
 }
 

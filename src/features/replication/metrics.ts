@@ -96,9 +96,9 @@ const TOTALS: readonly Column[] = [
 const RECENT: readonly Column[] = [
   ["sent_count", "Versions, changes and deletions that the target has confirmed", (t) => t.sent.count],
   ["last_minute_failed_count", "Failed attempts in the last minute", (t) => t.errors.lastMinute.count],
-  ["last_minute_failed_bytes", "Size of the versions in those failed attempts", (t) => t.errors.lastMinute.bytes],
+  ["last_minute_failed_bytes", "Size of the versions that failed in the last minute", (t) => t.errors.lastMinute.bytes],
   ["last_hour_failed_count", "Failed attempts in the last hour", (t) => t.errors.lastHour.count],
-  ["last_hour_failed_bytes", "Size of the versions in those failed attempts", (t) => t.errors.lastHour.bytes],
+  ["last_hour_failed_bytes", "Size of the versions that failed in the last hour", (t) => t.errors.lastHour.bytes],
 ];
 
 const SUMS: readonly Column[] = [
@@ -186,7 +186,7 @@ function replicationLagFamilies({ gauge }: Families, facts: ReplicationFacts): v
   );
   gauge(
     "sherd_replication_tombstones",
-    "Deleted versions that are remembered for an hour",
+    "Tombstones of deleted versions, which are kept for an hour",
     facts.tombstones === null ? [] : [[{}, facts.tombstones]],
   );
 }

@@ -301,8 +301,8 @@ function meanTheSame(one: string | undefined, other: string | null | undefined):
 function otherAccess(settings: readonly string[]): SiteError {
   return new SiteError(
     "Waiting",
-    `the bucket was removed and made again on another site, and differs in: ${settings.join(", ")}. This site keeps ` +
-      "the old one, because it has versions that were written meanwhile. Make these settings equal on both sites, " +
+    `the bucket was removed and re-created on another site, and differs in: ${settings.join(", ")}. This site keeps ` +
+      "the old bucket, because it has versions that were written meanwhile. Make these settings equal on both sites, " +
       "or copy the versions elsewhere and delete them here",
   );
 }

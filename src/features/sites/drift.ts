@@ -87,7 +87,7 @@ function bucketDrift(site: DriftingSite, other: DriftingSite): Drift[] {
 
     if (counterpart?.includes(site.id) === true) return [];
 
-    const what = counterpart === undefined ? "was removed" : "was made again, or has lost MinIO's rule,";
+    const what = counterpart === undefined ? "was removed" : "was re-created, or has lost MinIO's rule,";
     return [conflict(`bucket "${name}" ${what} on ${other.name}, but not on ${site.name}`)];
   });
 }

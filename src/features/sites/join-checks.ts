@@ -113,7 +113,7 @@ function checkReunion(one: JoiningSite, other: JoiningSite): void {
 
   throw invalid(
     `The sites "${one.name}" and "${other.name}" have shared their identities before, so joining them could bring ` +
-      `back what one of them has revoked: ${listed(names)}. Remove these, or make them on the other site too. ` +
+      `back what one of them has revoked: ${listed(names)}. Remove these, or create them on the other site too. ` +
       "Or erase the drives of one site, and add it as an empty one.",
   );
 }

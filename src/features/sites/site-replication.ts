@@ -201,7 +201,7 @@ export class SiteReplication implements RuleSource, GroupHost {
       headline: "Another site has versions that are missing or different here.",
       text: `The site ${site.name} has found ${counted(backlog.differences, "version")} missing or different here.`,
       action:
-        `sherd replicate status ${site.name} names them. ` +
+        `sherd replicate status ${site.name} lists the versions. ` +
         `If this site has lost data, run: mc admin replicate resync start ${site.name} ${own.name}`,
     }));
   }

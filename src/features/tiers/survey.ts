@@ -1,7 +1,9 @@
 /** Goes through the versions that are in one tier, to count, verify or recall them. */
+
 import { z } from "zod";
 import type { Cancellation } from "#base/core/cancellation.ts";
 import { OperatingError } from "#base/core/errors.ts";
+import { counted } from "#base/core/formats/counted.ts";
 import { mapLimit } from "#base/core/map-limit.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { type KeyName, type RemoteData, remoteDataOf } from "#domain/object/context/remote-data.ts";
@@ -73,7 +75,10 @@ export async function* verifyTier(survey: Survey, readsContent: boolean): AsyncG
     return null;
   });
   if (unverified > 0) {
-    yield { versions, notes: [`${unverified} versions have no hash and no usable ETag: only their size was checked`] };
+    yield {
+      versions,
+      notes: [`only the size of ${counted(unverified, "version")} was checked, for lack of a hash or a usable ETag`],
+    };
   }
 
   if (survey.bucket !== "" || names.size === namesMax) yield { versions, notes: ["orphans were not searched for"] };

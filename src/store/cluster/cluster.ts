@@ -411,7 +411,7 @@ export class Cluster implements Peers {
     }
 
     if (own.floor <= build.levels.highest) return null;
-    return `it runs ${build.version}, which is too old for level ${own.floor}: install sherd ${own.build.version} there`;
+    return `it runs ${build.version}, which is too old for feature level ${own.floor}: install sherd ${own.build.version} there`;
   }
 
   private compare(facts: NodeFacts, name: string): void {

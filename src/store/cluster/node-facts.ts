@@ -1,4 +1,5 @@
 /** Compares the facts that two nodes report about themselves. */
+import { counted } from "#base/core/formats/counted.ts";
 import type { NodeFacts, PoolFacts } from "./hello.ts";
 
 /**
@@ -62,7 +63,7 @@ function isSameShape(one: PoolFacts, other: PoolFacts | undefined): boolean {
 
 function describe(pools: readonly PoolFacts[]): string {
   const each = pools.map(({ drives, setSize, argument }) => {
-    const shape = setSize === 0 ? `${drives} drives` : `${drives} drives in sets of ${setSize}`;
+    const shape = setSize === 0 ? counted(drives, "drive") : `${counted(drives, "drive")} in sets of ${setSize}`;
     return argument === "" ? shape : `${shape} (${argument})`;
   });
   return each.length === 0 ? "no drives" : each.join(" and ");

@@ -66,7 +66,7 @@ export class ComparisonJob implements Job {
 
   async begin(): Promise<void> {
     await this.hintStore.meetLateDrives();
-    if (this.hintStore.isRefused) throw new QuorumError("ReadQuorum", "half of the drives are old copies");
+    if (this.hintStore.isRefused) throw new QuorumError("ReadQuorum", "half of the drives are stale");
 
     const { log } = this.deps;
     // After a takeover, operators wait for the comparison. Otherwise it follows any return of a drive.

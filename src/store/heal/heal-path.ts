@@ -2,6 +2,7 @@
  * Heals the path that an operator names, and reports each drive's state before and after, per bucket and version. Like
  * every heal, it removes only versions that are proven deleted (docs/internals/special-cases.md §10).
  */
+import { counted } from "#base/core/formats/counted.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import type { Log } from "#base/observe/log.ts";
 import { POOL_META_PATH } from "#store/erasure/layout/pool-meta.ts";
@@ -203,7 +204,9 @@ class PathHeal {
     return (after ?? before).map(({ states, ...version }) => {
       const good = states.filter((state) => state === "ok").length;
       const loss =
-        good < version.dataShards ? `${good} drives have this version, ${version.dataShards} are needed` : "";
+        good < version.dataShards
+          ? `this version is on ${counted(good, "drive")}, and needs ${version.dataShards}`
+          : "";
       const detail = good === set.size ? "" : failure || loss;
       return { ...place, ...version, detail, before: earlier.get(version.versionId) ?? states, after: states };
     });

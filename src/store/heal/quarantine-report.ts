@@ -1,5 +1,7 @@
 /** Implements `sherd quarantine`: prints the versions in quarantine, and restores or drops one. */
+
 import { present } from "#base/core/assert.ts";
+import { counted } from "#base/core/formats/counted.ts";
 import type { Locks } from "#base/core/locks.ts";
 import { dropQuarantined, firstQuarantined, restoreQuarantined } from "#store/erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
@@ -22,7 +24,7 @@ export async function quarantineCommand(
   }
 
   const done = restores ? "restored" : "dropped";
-  const text = drives === 0 ? `no drive has ${id} in quarantine\n` : `${done} on ${drives} drives\n`;
+  const text = drives === 0 ? `no drive has ${id} in quarantine\n` : `${done} on ${counted(drives, "drive")}\n`;
   return { text, failed: drives === 0 };
 }
 

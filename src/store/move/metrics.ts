@@ -28,7 +28,7 @@ const GAUGES = [
   ["left_versions", "Versions that a draining pool still has", "versionsLeft"],
   ["left_bytes", "Bytes that are still to be moved", "bytesLeft"],
   ["bytes_per_second", "Recent rate of the drain or rebalance", "bytesPerSecond"],
-  ["left_seconds", "Estimate of the time until all is moved", "secondsLeft"],
+  ["left_seconds", "Estimated time until the drain or rebalance finishes", "secondsLeft"],
   ["failed_keys", "Keys that could not be moved and are retried", "failedKeys"],
   ["open_uploads", "Multipart uploads that a drain waits for", "uploads"],
 ] as const;
@@ -46,18 +46,22 @@ function markingFamilies({ gauge }: Families, sets: readonly MarkingFacts[]): vo
   const each = (field: keyof MarkingFacts): MetricRow[] =>
     sets.map((one) => [{ pool: String(one.pool), set: String(one.set) }, Number(one[field])]);
 
-  gauge("sherd_pool_marking_done", "1 if the set's keys are marked, so that they need no other pool", each("isDone"));
+  gauge(
+    "sherd_pool_marking_done",
+    "1 once the set's keys are marked, so that requests for those keys need no other pool",
+    each("isDone"),
+  );
   gauge("sherd_pool_marking_keys", "Keys that the marking job has visited in its current or last pass", each("keys"));
   gauge(
     "sherd_pool_marking_spread_keys",
-    "Keys that need all pools, because their versions lie in several",
+    "Keys that need all pools online, because their versions are in several pools",
     each("spreadKeys"),
   );
 }
 
 function poolFamilies({ gauge }: Families, pools: readonly PoolMoveFacts[]): void {
   const states = pools.map(({ index, state }): MetricRow => [{ pool: String(index), state }, 1]);
-  gauge("sherd_pool_state", "1 = the pool is in this state", states);
+  gauge("sherd_pool_state", "1 if the pool is in this state", states);
 
   for (const [name, help, field] of GAUGES) {
     const rows = pools.flatMap((pool) =>
@@ -72,5 +76,5 @@ function poolFamilies({ gauge }: Families, pools: readonly PoolMoveFacts[]): voi
 
 function resizeFamilies({ gauge }: Families, resize: ResizeFacts | undefined): void {
   const rows: MetricRow[] = resize === undefined ? [] : [[{ state: resize.state }, 1]];
-  gauge("sherd_resize_state", "1 = a resize is in this state: waiting, moving, stuck or done", rows);
+  gauge("sherd_resize_state", "1 if a resize is in this state: waiting, moving, stuck or done", rows);
 }

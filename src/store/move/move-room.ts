@@ -137,7 +137,10 @@ export class MoveRoom {
       const reason = `it needs ${bytesText(neededBytes)} on each drive, and ${endpoint} can spare ${spare}`;
       return { kind: "large", reason };
     }
-    return { kind: "full", reason: `${has}, and the last room is left to clients. Delete objects to make room` };
+    return {
+      kind: "full",
+      reason: `${has}, and the remaining space is reserved for clients. Delete objects to make room`,
+    };
   }
 
   // ---- measurements

@@ -184,7 +184,7 @@ export class PoolMoves {
     if (resize === null || resize.sources.every((id) => pools.layout.stateOf({ id }) === "drained")) return;
 
     const back = resizeCommand(resize.to, resize.from);
-    const explanation = `A resize is running: wait for it to end. To turn it back, restart every node with: ${back}`;
+    const explanation = `A resize is running: wait for it to end. To revert the resize, restart every node with: ${back}`;
     throw new LayoutChangeError("DrainRefused", explanation);
   }
 

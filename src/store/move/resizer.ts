@@ -25,8 +25,8 @@ const REFUSED_MS = 10_000;
 const STALLED_MS = 5_000;
 
 const TOO_LATE =
-  "it was turned back too late: the old pool is sealed. When that is drained, restart each node once more with the " +
-  "same command, and the objects move back";
+  "the resize was reverted too late: the old pool is closed to writes. When that pool is drained, restart each " +
+  "node again with the same command, and the objects move back";
 
 export interface ResizerDeps {
   readonly wanted: WantedResize;
@@ -126,11 +126,11 @@ export class Resizer {
     if (!wanted.isTurnedBack) return { reason: "the old pool is not a part of this store", needsOperator: true };
 
     const forward = nodes.filter(({ status }) => status?.resize?.targets.some((id) => wanted.sources.includes(id)));
-    if (forward.length > 0) return { reason: `${namesOf(forward)}: not turned back yet`, needsOperator: false };
+    if (forward.length > 0) return { reason: `${namesOf(forward)}: not reverted yet`, needsOperator: false };
 
     for (const pool of this.poolsOf(wanted.sources).filter((one) => pools.layout.stateOf(one) === "unlisted")) {
       await layoutStore.change((layout) => abandonPool(layout, pool, clock.nowMs()));
-      log.info("resize given up before it began", { pool: pool.argument });
+      log.info("resize canceled before it began", { pool: pool.argument });
     }
     return null;
   }

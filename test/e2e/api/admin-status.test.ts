@@ -64,7 +64,7 @@ test("a healthy store is safe, and a user without permissions sees only that", a
 test("--version names the release on its first line, then the commit and the versions", async () => {
   const [first, ...rest] = (await sherd("--version")).text.split("\n");
   expect(first).toBe(`sherd version ${VERSION}`);
-  expect(rest.join("\n")).toMatch(/^commit \S+\nwire [\d-]+, level [\d-]+, drive format 3\n$/);
+  expect(rest.join("\n")).toMatch(/^commit \S+\nwire [\d-]+, feature level [\d-]+, drive format 3\n$/);
 });
 
 test("drives on one file system count it once, and are said to fail together", async () => {
@@ -119,7 +119,9 @@ test("events, the quarantine and the traffic by bucket need permissions, and ref
 });
 
 test("sherd upgrade shows the level and the release, and only admin:ServerUpdate may finish", async () => {
-  const text = expect.stringMatching(/runs level 1\n\nThe store is at level 1; nothing to finish\n$/);
+  const text = expect.stringMatching(
+    /supports feature level 1\n\nThe store is at feature level 1; nothing to finish\n$/,
+  );
   expect(await sherd("upgrade", "finish")).toEqual({ code: 0, text });
 
   await root.call("PUT", "add-user", {

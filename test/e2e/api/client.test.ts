@@ -324,7 +324,7 @@ describe("with a server that misbehaves", () => {
 
   test.each([
     ["fails", () => new Response("", { status: 500 })],
-    ["breaks off", () => page(["y"], "<IsTruncated>true</IsTruncated>")],
+    ["is truncated", () => page(["y"], "<IsTruncated>true</IsTruncated>")],
     ["is out of order", () => page(["a"])],
   ])("mirror removes nothing if the listing %s", async (_, second) => {
     write({ "kept/a": "1", "kept/m": "1", "kept/x": "1", "kept/y": "1" });
@@ -447,10 +447,10 @@ test("--rewind decides each key once, also across pages, and copies the version 
 });
 
 test.each([
-  ["rm -r --force fake/bucket", { SHERD_DRY_RUN: "on" }, "SHERD_DRY_RUN is no setting"],
-  ["find fake/bucket --name [^a]*", {}, "--name knows only"],
-  ["find fake/bucket --regex ^[[:alpha:]]+$", {}, "--regex knows no classes"],
-  ["version info key:hidden@host/bucket", {}, "that is no alias"],
+  ["rm -r --force fake/bucket", { SHERD_DRY_RUN: "on" }, "SHERD_DRY_RUN is not a setting"],
+  ["find fake/bucket --name [^a]*", {}, "--name supports only"],
+  ["find fake/bucket --regex ^[[:alpha:]]+$", {}, "--regex does not support classes"],
+  ["version info key:hidden@host/bucket", {}, "that is not an alias"],
 ])("%s with %j is refused, not misunderstood", async (line, variables, reason) => {
   const { code, error } = await mc(line, { env: { ...environment(), ...variables } });
   expect([code, error]).toEqual([1, expect.stringContaining(reason)]);

@@ -66,7 +66,7 @@ async function addTierAndTarget(): Promise<number[]> {
 test("another key is refused, under the same name or a new one", async () => {
   await startWithUser();
   expect(await s3.refusal({ SHERD_KMS_SECRET_KEY: keyOf("old", 3) })).toContain(
-    "old is not the one that these drives know",
+    "old does not match the key of that name",
   );
   expect(await s3.refusal({ SHERD_KMS_SECRET_KEY: NEW })).toContain("none of the master keys");
   expect(await s3.refusal({ SHERD_KMS_SECRET_KEY: NEW, SHERD_ACCEPT_LOSS: "on" })).toContain("none of the master keys");
@@ -78,7 +78,7 @@ test("another key is refused, under the same name or a new one", async () => {
 test("a new key takes over users and objects, and the old one can go", async () => {
   await startWithUser();
   await restart(`${NEW},${OLD}`);
-  await s3.logged(/are under the first master key/);
+  await s3.logged(/users and settings re-encrypted/);
 
   await s3.call("PUT", "/bucket/kms", { body: "kms", headers: UNDER_OLD });
 
@@ -108,7 +108,7 @@ test("after the loss of the key the status says who can sign in, and one start m
 test("the status names a key that was dropped before its objects were rotated", async () => {
   await startWithUser();
   await restart(`${NEW},${OLD}`);
-  await s3.logged(/are under the first master key/);
+  await s3.logged(/users and settings re-encrypted/);
 
   await restart(NEW);
   expect(await s3.logged(/master key missing/)).toContain("1 version");
@@ -128,7 +128,7 @@ test("on drives without a check value or sealed settings, the objects show that 
   await s3.halt();
   removeFromDrives("**/sherd-master-keys.json/xl.meta");
 
-  expect(await s3.refusal({ SHERD_KMS_SECRET_KEY: keyOf("old", 3) })).toContain("old is not the one");
+  expect(await s3.refusal({ SHERD_KMS_SECRET_KEY: keyOf("old", 3) })).toContain("old does not match");
   await restart(NEW);
   await s3.logged(/master key missing/);
   expect(await problems()).toContain("the master key old, which is needed by 1 version");
@@ -183,7 +183,7 @@ test("retiring a key covers every kind of use, and the start without the key is 
   expect((await root.call("POST", "sherd/retire-key", { query: "key-id=old" })).text).toContain("default key");
 
   await restart(`${NEW},${OLD}`);
-  await s3.logged(/are under the first master key/);
+  await s3.logged(/users and settings re-encrypted/);
   expect(await usageOfOld()).toMatchObject({ state: "needed", versions: 10, uploads: 1, bucketDefaults: 1 });
 
   const onlyUpload = { state: "needed", versions: 0, uploads: 1, bucketDefaults: 0, documents: 0 };
@@ -225,7 +225,7 @@ test("an --accept-key-loss that is left in place is harmless, and does not accep
   await addUser();
 
   const third = keyOf("third", 3);
-  expect(await s3.refusal({ SHERD_KMS_SECRET_KEY: keyOf("new", 3), ...ACCEPT })).toContain("new is not the one");
+  expect(await s3.refusal({ SHERD_KMS_SECRET_KEY: keyOf("new", 3), ...ACCEPT })).toContain("new does not match");
   expect(await s3.refusal({ SHERD_KMS_SECRET_KEY: third, ...ACCEPT })).toContain("none of the master keys");
 
   await restart(NEW, ACCEPT);

@@ -104,7 +104,7 @@ test("a server on old copies of half of a set exits when the current drives come
   renameSync(at("d2"), at("away"));
   await s3.restart();
 
-  const exits = s3.logged(/drives are old copies/);
+  const exits = s3.logged(/stale drives detected/);
   renameSync(at("away"), at("d2"));
   await exits;
 

@@ -21,7 +21,7 @@ async function allowedAt(person: { user: string; secret: string }, path: string)
 }
 
 async function choosePlace(page: Page, number: number, bucket: string, folder: string, access: string): Promise<void> {
-  const place = page.getByRole("group", { name: `Place ${number}` });
+  const place = page.getByRole("group", { name: `Grant ${number}` });
   await place.getByLabel("Bucket").selectOption(bucket);
   await place.getByLabel("Folder").fill(folder);
   await place.getByLabel("Access").selectOption(access);
@@ -121,7 +121,7 @@ test("a key is named after its bucket, and its permissions are changed", async (
   await refuses(page, "edit-key", /statement/i);
   await page.getByLabel("It may").selectOption("all");
   await accepts(page, "edit-key", async () => (await allowedAt(key, "/media/whats/a")) === "read,write");
-  await sees(page, "All of its user");
+  await sees(page, "Same as its user");
 
   await menuItem(page, "Actions for media", "Delete");
   await web.admin.call("DELETE", "delete-service-account", { query: `accessKey=${user}` });

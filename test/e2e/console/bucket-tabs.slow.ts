@@ -151,7 +151,7 @@ test("a folder is made public and private again, and the bucket's settings are s
   await sees(page.getByRole("dialog"), "site/docs/*");
   await button(page, "Save policy").click();
   await button(page, "Make private").click();
-  await sees(page, "The bucket policy allows the public nothing.");
+  await sees(page, "The bucket policy allows no public access.");
   expect(await statusOf("docs/a")).toBe(403);
 
   await link(page.getByRole("main"), "Settings").click();

@@ -96,7 +96,7 @@ test("a resize shows its progress and its end, and no order that would contradic
   await inspect(page, "resize-pools");
 
   await page.getByLabel(LIMIT).selectOption("None");
-  await sees(card, "The old shape is cleared away at the next stop or start");
+  await sees(card, "The old layout is removed at the next stop or start");
   expect(await page.getByText("Remove it from the command line").count()).toBe(0);
   await link(page, "Health").click();
   await sees(page.getByRole("region", { name: "Recent events" }), "The resize has finished");

@@ -315,11 +315,11 @@ test.skipIf(!canMount)("old folders below disks that are not mounted are not ser
   const isOnRoot = must("stat", "-c", "%m", cwd) === "/";
   if (!isOnRoot) return;
   const refusal = await refusalOf({ ...options, flags: ["--allow-root-drive"] });
-  expect(refusal).toContain("an older copy on the root file system");
+  expect(refusal).toContain("a stale copy on the root file system");
   expect(refusal).toContain(`remove the file ${cwd}/.sherd/mounted/`);
 
   await using reader = await ServerProcess.start({ ...options, flags: ["--read-only"] });
-  expect(JSON.stringify(await reader.stopForWarnings())).toContain("is served, but it is an older copy");
+  expect(JSON.stringify(await reader.stopForWarnings())).toContain("is served, but it is a stale copy");
 
   rmSync(`${cwd}/.sherd/mounted`, { recursive: true });
   await using moved = await ServerProcess.start(options);

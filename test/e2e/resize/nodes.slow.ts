@@ -193,7 +193,7 @@ test("nodes that disagree move nothing, and a resize is turned back before the j
 
   // Node 3 has never heard of that resize.
   await machines.roll([1, 3], old, mistyped);
-  await logged("resize given up before it began", nodes.node(1));
+  await logged("resize canceled before it began", nodes.node(1));
   await machines.ended([1]);
 
   await machines.roll([1, 3, 4], wanted, old);

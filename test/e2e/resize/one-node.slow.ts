@@ -198,7 +198,7 @@ test("a drive that is replaced has both slots rebuilt, and one that misses the e
 test("one of two pools is resized, to another set size", async () => {
   const cwd = await filled("d{1...2} d{3...6}", { SHERD_ERASURE_SET_DRIVE_COUNT: "2" });
   const wrong = await refusedStart(cwd, "d{7...8}", "d{1...2}", "--resize-from", "d{1...2} d{3...6}");
-  expect(wrong).toEqual({ code: 2, text: expect.stringContaining("name it after the others: d{1...2} d{7...8}") });
+  expect(wrong).toEqual({ code: 2, text: expect.stringContaining("name it last: d{1...2} d{7...8}") });
 
   await resize(cwd, "d{1...2} d{3...7}", "d{1...2} d{3...6}");
   await expectServed(cwd, "d{1...2} d{3...7}");

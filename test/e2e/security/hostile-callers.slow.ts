@@ -160,7 +160,7 @@ test("queries that keep the server busy give their decoders back", async () => {
   await attack({ ...query, path: "/room/endless" }, 4, Number.POSITIVE_INFINITY);
 
   // The first honest queries may come before the others have their decoders.
-  const cutOff = s3.logged(/it took long/);
+  const cutOff = s3.logged(/held a shared resource for too long/);
   await waitFor("a hostile query to be ended", async () => {
     expect((await s3.call("POST", "/room/short", query)).text).toContain("End");
     return Bun.peek.status(cutOff) === "fulfilled";

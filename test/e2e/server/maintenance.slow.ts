@@ -144,14 +144,14 @@ test("a version on a single drive is quarantined, listed, restored, and dropped 
   const listed = sherd(cwd, []);
   const id = listed.text.split(" ")[0] as string;
   expect(listed.text).toContain(`${id}  bucket/dir/big  version null`);
-  expect(sherd(cwd, ["--restore", id])).toEqual({ text: "restored on 1 drives\n", code: 0 });
+  expect(sherd(cwd, ["--restore", id])).toEqual({ text: "restored on 1 drive\n", code: 0 });
   expect(readFileSync(partOf(cwd, "d1", "dir/big")).equals(shard)).toBe(true);
   {
     await using server = await ServerProcess.start({ cwd, env: EAGER });
     expect(await server.until((line) => line.event.startsWith("dangling version quarantined"))).not.toBeNull();
     expect(await server.stop()).toBe(0);
   }
-  expect(sherd(cwd, ["--drop", id])).toEqual({ text: "dropped on 1 drives\n", code: 0 });
+  expect(sherd(cwd, ["--drop", id])).toEqual({ text: "dropped on 1 drive\n", code: 0 });
   expect(sherd(cwd, ["--drop", id]).code).toBe(1);
   expect(sherd(cwd, []).text).toBe("nothing is in quarantine\n");
 });

@@ -230,7 +230,7 @@ const SAFEGUARDS: Safeguard[] = [
     name: "a drive of a later release",
     stores: ["data"],
     danger: ["data", (machine) => noteLevel(machine, 99)],
-    message: "is at level 99",
+    message: "is at feature level 99",
     harmless: ["data", (machine) => noteLevel(machine, 1)],
   },
   {

@@ -215,7 +215,7 @@ async function expectRefusal(store: Store, number: number): Promise<void> {
   const old = store.spawn(number, OLD);
   expect(await old.exited()).toBe(1);
   expect(old.errorText.value).toMatch(
-    /the store is at level \d+, and this release runs level [\d-]+: install sherd \d/,
+    /the store is at feature level \d+, and this release supports level [\d-]+: install sherd \d/,
   );
   expect(contentOf(drives)).toEqual(before);
 }
@@ -278,7 +278,7 @@ test("four nodes roll up, back and up, and finish", async () => {
   await store.facts(2, allRespond);
   expect((await store.command(2, "status")).text).toContain("run sherd upgrade finish");
   await finishWithKill(store);
-  expect((await store.command(2, "status")).text).toMatch(new RegExp(`^Level +${next}$`, "m"));
+  expect((await store.command(2, "status")).text).toMatch(new RegExp(`^Store +feature level ${next}$`, "m"));
 
   await store.down(2, "stop");
   await expectRefusal(store, 2);
@@ -324,7 +324,7 @@ test.each([1, 2])("one node with %d processes goes up, back and up, and finishes
     ["drive", "flush"],
     ["drive", "repair"],
   ]) {
-    const refused = { code: 1, text: expect.stringContaining(`is at level ${next}`) };
+    const refused = { code: 1, text: expect.stringContaining(`is at feature level ${next}`) };
     expect(await run([...OLD, ...words, ...drives])).toEqual(refused);
   }
   expect(contentOf(drives)).toEqual(before);

@@ -73,7 +73,7 @@ test("a node that is rolled back after its report keeps the level from rising", 
   const { level } = all.store(4);
   const rollBack = (): void => void Object.assign(level["deps"].build, { levels: OLD });
 
-  expect(await refusalOf(all, finish(all, 1, rollBack))).toContain("node4 did not confirm level 2");
+  expect(await refusalOf(all, finish(all, 1, rollBack))).toContain("node4 did not confirm feature level 2");
   expect(levelsOf(all).store).toEqual([1]);
 
   await restart(all, [4], NEW);
@@ -127,7 +127,9 @@ test("a drive that was away does not let an old build in, and gets the note from
   await all.time.finish(node.stop());
   node.disk.putBack("/n4d1", before);
   node.levels = OLD;
-  expect(await refusalOf(all, node.start())).toContain("the store is at level 2, and this release runs level 1");
+  expect(await refusalOf(all, node.start())).toContain(
+    "the store is at feature level 2, and this release supports level 1",
+  );
 
   node.kill();
   await restart(all, [4], NEW);

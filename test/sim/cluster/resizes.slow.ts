@@ -86,5 +86,5 @@ test("when a cluster has become one node, another of its nodes does not start as
   left.kill();
   await left.start();
   await cluster.time.pass(1_000);
-  expect(left.process === null ? left.refusal : "it serves").toContain("switch this one off");
+  expect(left.process === null ? left.refusal : "it serves").toContain("shut this node down");
 });

@@ -130,7 +130,7 @@ test("versions enter a bucket that was made again only when its access settings 
   world.network.mendAll();
   await world.time.pass(6 * SYNCED_MS);
   for (const site of [a, b]) expect((await site.list())?.map(({ key }) => key)).toEqual(["other", "secret"]);
-  expect(world.log().join()).toContain("made again on another site, and differs in");
+  expect(world.log().join()).toContain("re-created on another site, and differs in");
   world.end();
 });
 

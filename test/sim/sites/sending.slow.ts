@@ -379,7 +379,7 @@ test("a bucket cannot be deleted before its purges are sent, and its tombstones 
   await sites.settle();
   network.cut(a, b);
   await a.delete("k", id);
-  expect(String(await rejectionOf(a.call("DELETE", "")))).toMatch("not replicated yet");
+  expect(String(await rejectionOf(a.call("DELETE", "")))).toMatch("still to replicate");
   network.mendAll();
   await sites.settle();
   for (const site of [a, b]) expect((await site.call("DELETE", "")).status).toBe(204);

@@ -101,9 +101,7 @@ test("the status names each stuck queue with its oldest item, until it moves aga
   const stuck = summary.stuckQueues.map(({ kind, length }) => `${kind} ${length}`);
   expect(stuck.sort()).toEqual(["replication 1", "restores 1", "tier-journal 1", "transitions 1"]);
   expect(summary.stuckQueues.filter(({ oldestSeconds }) => oldestSeconds < 60 || oldestSeconds > 70)).toEqual([]);
-  expect(statusText(summary)).toMatch(
-    /The queue of restores is stuck with 1 version, the oldest for .*Last error: .*500/,
-  );
+  expect(statusText(summary)).toMatch(/The restore queue is stuck with 1 version, the oldest for .*Last error: .*500/);
   expect(exitCodeOf(summary)).toBe(1);
 
   world.network.middlebox = null;

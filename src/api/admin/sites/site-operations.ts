@@ -84,7 +84,8 @@ export async function editSiteReplication(call: AdminCall): Promise<AdminReply<"
 }
 
 function updated(status: string, failures: readonly string[]) {
-  const late = failures.length === 0 ? "" : ` Other sites take it over when they are back: ${failures.join("; ")}`;
+  const late =
+    failures.length === 0 ? "" : ` Other sites receive the change when they reconnect: ${failures.join("; ")}`;
   return jsonReply({ success: true, status: status + late });
 }
 

@@ -100,7 +100,9 @@ export class AccessFacts {
     this.log.warn("x-amz-acl ignored: ACLs are disabled for this bucket", {
       bucket,
       acl: canned,
-      hint: "a bucket policy opens a bucket to everybody; ownership controls of a bucket turn its lists on. Told once.",
+      hint:
+        "to allow public access, use a bucket policy, " +
+        "or enable ACLs in the bucket's ownership controls. Logged only once.",
     });
   }
 

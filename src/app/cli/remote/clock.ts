@@ -17,11 +17,11 @@ export async function clock({ server }: RemotePath, call: Call, print: Print): P
 
   const { clockMs, believedMs, isBelieved } = CLOCK_FACTS.parse(await get("sherd/clock"));
   if (isBelieved) {
-    print(`The server's clock says ${timeText(clockMs)}, and is believed.\n`);
+    print(`The server's clock says ${timeText(clockMs)}, and is trusted.\n`);
     return 0;
   }
 
-  print(`The server's clock says ${timeText(clockMs)}, but the store goes by ${timeText(believedMs)}.\n`);
+  print(`The server's clock says ${timeText(clockMs)}, but the store still uses ${timeText(believedMs)}.\n`);
   const buckets = BUCKETS.parse(await get("lifecycle/status"));
   for (const { bucket } of buckets) {
     const due = await preview(server, { bucket, at: new Date(clockMs).toISOString() }, call);
@@ -35,6 +35,6 @@ export async function clock({ server }: RemotePath, call: Call, print: Print): P
   }
 
   await server.call({ method: "POST", path: `${PATH}/sherd/clock/accept` });
-  print("The clock is believed now.\n");
+  print("The clock is trusted now.\n");
   return 0;
 }

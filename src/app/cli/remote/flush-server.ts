@@ -13,6 +13,6 @@ export async function flushServer({ server }: RemotePath, _: Call, print: Print)
   const request = { method: "POST", path: "/minio/admin/v3/sherd/flush", timeoutMs: TIMEOUT_MS } as const;
   const { failures } = FLUSHED.parse(await server.json(request));
 
-  print(`${failures.join("\n") || "All that was acknowledged is in the drives' folders."}\n`);
+  print(`${failures.join("\n") || "All acknowledged writes are in the drives' folders."}\n`);
   return failures.length === 0 ? 0 : 1;
 }

@@ -71,7 +71,7 @@ export function twoServersOf(command: RemoteCommand, call: Call): TwoServers {
 
   const bucket = to.bucket || from.bucket;
   const isSameServer = new URL(from.server.alias.url).origin === new URL(to.server.alias.url).origin;
-  if (isSameServer && from.bucket === bucket) throw new UsageError("both operands name the same place");
+  if (isSameServer && from.bucket === bucket) throw new UsageError("both operands name the same location");
   return { from, to: { ...to, bucket, key: from.key }, options };
 }
 

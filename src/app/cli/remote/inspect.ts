@@ -46,7 +46,7 @@ function setLines(set: SetReport): string[] {
   const notes = drives.flatMap(({ endpoint, meta, error, isInDoubt }) => [
     ...(meta === "offline" ? [`${endpoint} cannot be read: ${error}`] : []),
     ...(meta === "unreadable" ? [`${endpoint} has a corrupt xl.meta`] : []),
-    ...(isInDoubt ? [`${endpoint} has a write that is not settled yet`] : []),
+    ...(isInDoubt ? [`${endpoint} has an in-doubt write`] : []),
   ]);
   const more = versionCount - versions.length;
 

@@ -178,7 +178,10 @@ function originOf(text: string): string {
 function explainRefusal({ name, alias }: Connection): (error: unknown) => never {
   return (error) => {
     if (error instanceof SyntaxError || error instanceof z.ZodError) {
-      throw new RemoteError("BadResponse", `cannot read the response of ${name}: it is no sherd, or another version`);
+      throw new RemoteError(
+        "BadResponse",
+        `cannot read the response of ${name}: the server is not sherd, or runs another version`,
+      );
     }
     if (!(error instanceof RemoteError)) throw error;
 

@@ -8,7 +8,7 @@ import { returnAdvice } from "#app/node/takeover/pool-advice.ts";
 import { OperatingError } from "#base/core/errors.ts";
 import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
-import { numberText, progressLine, shareOf, sumOf, uploadExpiryText } from "#base/observe/status/move-progress.ts";
+import { progressLine, shareOf, sumOf, uploadExpiryText } from "#base/observe/status/move-progress.ts";
 import type { MoveFacts, PoolMoveFacts } from "#base/observe/status/pool-facts.ts";
 import { resizeLines } from "#base/observe/status/resize-facts.ts";
 import { RemoteError } from "#base/remote/errors.ts";
@@ -176,7 +176,7 @@ function poolLines(facts: PoolMoveFacts): string[] {
   if (newest === undefined) return [head];
 
   const { kind, move } = newest;
-  const ended = `${move.outcome}, ${numberText(move.versions)} versions and ${bytesText(move.bytes)} moved`;
+  const ended = `${move.outcome}, ${counted(move.versions, "version")} and ${bytesText(move.bytes)} moved`;
   const how = move.outcome === "running" ? progressLine(move) : ended;
   return [head, ...[`${kind}: ${how}`, ...obstacleLines(move)].map((line) => `  ${line}`)];
 }

@@ -65,7 +65,7 @@ function reportLines(report: TargetReport): string[] {
   if (outage !== "") lines.push(`  offline: ${JSON.stringify(outage)}`);
   if (running !== null) lines.push(...passLines(`comparison since ${timeText(running.startedMs)}`, running));
   if (last !== null) lines.push(...passLines(`last comparison ended ${timeText(last.endedMs)}`, last));
-  if (last !== null && verdict.state === "unknown") lines.push("  that is too long ago to count");
+  if (last !== null && verdict.state === "unknown") lines.push("  that comparison is out of date");
   if (problem !== "") lines.push(`  not compared${last === null ? "" : " since"}: ${JSON.stringify(problem)}`);
   else if (running === null && last === null) lines.push("  not compared yet");
 

@@ -92,7 +92,7 @@ export function statusText(summary: StatusSummary): string {
     ["Resize", summary.resize === undefined ? [] : resizeLines(summary.resize)],
     ["Pools", summary.moves.map(moveLine)],
     ["Replication", summary.replication.map(targetLine)],
-    ["Level", levelLines(summary)],
+    ["Store", levelLines(summary).map((line) => `feature level ${line}`)],
   ];
 
   const table = rows.flatMap(([label, lines]) => labelled(label, cut(lines)));

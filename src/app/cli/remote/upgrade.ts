@@ -25,13 +25,13 @@ export function upgradeText(facts: LevelFacts): string {
   const rows = facts.nodes.map(({ name, report }) => `${name.padEnd(columns)}  ${reportText(report)}`);
 
   const rest = facts.next === facts.level ? "; nothing to finish" : "";
-  return [...rows, "", `The store is at level ${levelLine(facts)}${rest}`].join("\n");
+  return [...rows, "", `The store is at feature level ${levelLine(facts)}${rest}`].join("\n");
 }
 
 function reportText(report: NodeLevel["report"]): string {
   if (report === null) return "offline or starting";
 
   const { release, commit, levels, floor, drivesBehind } = report;
-  const behind = drivesBehind === 0 ? "" : `  ${counted(drivesBehind, "drive")} not at level ${floor} yet`;
-  return `${release}  ${commit}  runs level ${rangeText(levels)}${behind}`;
+  const behind = drivesBehind === 0 ? "" : `  ${counted(drivesBehind, "drive")} not at feature level ${floor} yet`;
+  return `${release}  ${commit}  supports feature level ${rangeText(levels)}${behind}`;
 }

@@ -145,7 +145,7 @@ export async function getCors(call: Call): Promise<void> {
 }
 
 export async function retention(call: Call, op: "set" | "clear" | "info"): Promise<void> {
-  if (!call.has("default")) throw new UsageError("give --default: this client locks no single objects");
+  if (!call.has("default")) throw new UsageError("give --default: this client cannot lock individual objects");
   const { server, bucket } = bucketOf(call, call.operands.at(-1) ?? "");
 
   if (op !== "info") {

@@ -33,7 +33,7 @@ async function change(call: Call, method: "PUT" | "DELETE", operation: string): 
 }
 
 function restartAdvice(call: Call): string {
-  return `They take effect after: ${call.program} admin service restart ${call.operand(0)}`;
+  return `The settings take effect after: ${call.program} admin service restart ${call.operand(0)}`;
 }
 
 export async function getConfig(call: Call): Promise<void> {

@@ -31,8 +31,9 @@ export async function find(call: Call): Promise<void> {
 /** Patterns see the key below the folder. As in `mc`, --name also takes the exact name of a folder above it. */
 function filterOf(call: Call): (entry: Entry) => boolean {
   const name = call.text("name-pattern") ?? "*";
-  if (/\[.+\]/.test(name)) throw new UsageError("--name knows only * and ?: for […], use --regex");
-  if (/\[:\w+:\]/.test(call.text("regex") ?? "")) throw new UsageError("--regex knows no classes such as [:alpha:]");
+  if (/\[.+\]/.test(name)) throw new UsageError("--name supports only * and ?: for […], use --regex");
+  if (/\[:\w+:\]/.test(call.text("regex") ?? ""))
+    throw new UsageError("--regex does not support classes such as [:alpha:]");
 
   const nameGlob = Glob.of(name);
   const pathGlob = Glob.of(call.text("path-pattern") ?? "*");
@@ -71,7 +72,7 @@ export async function sql(call: Call): Promise<void> {
       if (event === "Records") await call.shell.write(payload);
       if (event === "End") return;
     }
-    throw new ClientError("the result breaks off");
+    throw new ClientError("the result is truncated");
   });
 }
 

@@ -1,6 +1,8 @@
 /** The commands `admin replicate …`, for site replication. A site has the name of the alias with which it was added. */
+
 import { UsageError } from "#app/config/usage-error.ts";
 import { bytesText } from "#base/core/formats/bytes-text.ts";
+import { counted } from "#base/core/formats/counted.ts";
 import type { WholeResponse } from "#base/remote/client.ts";
 import type { Site, SiteStatus } from "#base/responses/sites.ts";
 import { AdminApi, parsed } from "../admin-api.ts";
@@ -143,7 +145,10 @@ export async function resyncStatus(call: Call): Promise<void> {
     if (progress === undefined) throw new ClientError("there is no resync to this site");
 
     const { resyncStatus: state, replicationCount = 0, failedReplicationCount = 0 } = progress;
-    await call.say(`${state}: ${replicationCount} versions sent, ${failedReplicationCount} failed`, progress);
+    await call.say(
+      `${state}: ${counted(Number(replicationCount), "version")} sent, ${failedReplicationCount} failed`,
+      progress,
+    );
   }
 }
 

@@ -30,7 +30,7 @@ export async function undo(call: Call): Promise<void> {
   if (count === 0) throw new UsageError("--last must be at least 1");
   if (action !== undefined && action !== "PUT" && action !== "DELETE")
     throw new UsageError("--action is PUT or DELETE");
-  if (action !== undefined && count > 1) throw new UsageError("--action excludes a --last above 1");
+  if (action !== undefined && count > 1) throw new UsageError("--action cannot be combined with --last above 1");
 
   const place = placeInBucket(call, call.operand(0));
   if (place.key === "" && !isRecursive) throw new UsageError("name an object, or give --recursive");

@@ -49,7 +49,7 @@ export class ClockAlarm {
       {
         state: "safe",
         headline: "The clock has jumped, or the server was off for days. Correct a wrong clock within three days.",
-        text: `${text} Expiry and retention go by ${minuteOf(believedMs)}.`,
+        text: `${text} Expiry and retention use the time ${minuteOf(believedMs)}.`,
         action: this.advice(),
       },
     ];

@@ -21,7 +21,7 @@ import { fileSystemType } from "#store/storage/slot/file-system.ts";
 
 const NOTE = "place";
 const READS: readonly string[] = ["GET", "HEAD"];
-const CONFIRM = "If it replaces the original, start it once with --accept-copy";
+const CONFIRM = "If this copy replaces the original, start the server once with --accept-copy";
 const HELD_BACK = "These drives were copied or moved, so deletes in tiers, targets and other sites are held back.";
 /** These file systems may number their inodes anew at each mount. They include the shared folders of Docker Desktop. */
 const UNSTABLE_INODES = /^(?:fuse|virtiofs|fakeowner|9p|vboxsf|cifs|smb|vfat|exfat)/;

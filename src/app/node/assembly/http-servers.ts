@@ -65,7 +65,8 @@ export class HttpServers {
       slowClients: this.slowClients,
       work: turns.watch,
       elapsedMs: () => clock.elapsedMs(),
-      cutOff: ({ user, address }, message) => log.warn("client cut off for others", { user, address, message }),
+      cutOff: ({ user, address }, message) =>
+        log.warn("client disconnected to free resources", { user, address, message }),
       failed: (error) => log.error("handler failed", { message: stackOf(error) }),
     });
 

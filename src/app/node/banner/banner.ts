@@ -113,7 +113,7 @@ function parityText({ sets }: ServedStore): string {
     const each = sets.map((set) => `EC:${set.parity} in sets of ${counted(set.size, "drive")}`);
     return [...new Set(each)].join(", ");
   }
-  if (parity === 0) return "none: what a drive loses cannot be rebuilt";
+  if (parity === 0) return "none: the data of a failed drive cannot be rebuilt";
 
   const data = [...new Set(sets.map(({ size }) => size - parity))].join(" or ");
   return `EC:${parity}, each object has ${data} data and ${counted(parity, "parity shard")}`;

@@ -23,7 +23,9 @@ function readOnly({ options }: BuiltNode): Finding[] {
   if (!options.readOnly) return [];
 
   const text = "The server is read-only: nothing is written, healed, expired or replicated.";
-  return [{ state: "no-write", headline: text, text, action: "To change the store, start it without --read-only." }];
+  return [
+    { state: "no-write", headline: text, text, action: "To change the store, start the server without --read-only." },
+  ];
 }
 
 function damagedLogs({ store }: BuiltNode): Finding[] {
@@ -32,7 +34,7 @@ function damagedLogs({ store }: BuiltNode): Finding[] {
     state: "degraded",
     headline: "A commit log is damaged.",
     text: `The commit log of drive ${endpoint} is damaged.`,
-    action: `Run on its machine: sherd drive repair ${path}`,
+    action: `Run on the drive's machine: sherd drive repair ${path}`,
   }));
 }
 
@@ -63,7 +65,7 @@ function stuckKeys({ store }: BuiltNode): Finding[] {
     headline: "All data is readable, but some of it cannot leave the commit log.",
     text: `Drive ${text}.`,
     action:
-      "Mend the owner of that path or remove what is in its way, or delete the key. It stays readable, and is retried.",
+      "Fix the path's owner, remove the conflicting file, or delete the key. The key stays readable, and is retried.",
   }));
 }
 
@@ -85,7 +87,7 @@ function sealedIdentities({ sealFailure }: IamStore): Finding[] {
       headline: "Only root can sign in, because the users cannot be decrypted.",
       text: `Only root can sign in: ${sealFailure}`,
       action:
-        "Start with the right master key. If it is lost for good, start once with a new one and --accept-key-loss.",
+        "Start with the right master key. If the key is permanently lost, start once with a new key and --accept-key-loss.",
     },
   ];
 }

@@ -16,7 +16,7 @@ import { KeyScan } from "./key-scan.ts";
 
 export const RESTORE_KEY =
   "Add the key to SHERD_KMS_SECRET_KEY, after the current key, and restart. " +
-  "If the key is lost for good, start once with --accept-key-loss.";
+  "If the key is permanently lost, start once with --accept-key-loss.";
 
 export class DroppedKeys {
   /** The dropped keys that have no verdict yet. */

@@ -64,7 +64,7 @@ export class KeyRotation implements KeyScans {
       );
     }
 
-    log.info("users and settings are under the first master key", { key: this.kms.defaultKeyId, documents });
+    log.info("users and settings re-encrypted", { key: this.kms.defaultKeyId, documents });
   }
 
   private get kms(): Kms {

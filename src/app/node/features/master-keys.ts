@@ -283,7 +283,8 @@ export class MasterKeys {
 
     documents += await this.setTiersAside(folder);
     documents += await this.setTargetsAside(folder);
-    if (documents > 0) log.warn("sealed documents set aside", { documents, folder: `.minio.sys/${folder}` });
+    if (documents > 0)
+      log.warn("unreadable users and settings set aside", { documents, folder: `.minio.sys/${folder}` });
   }
 
   /** Returns the number of documents. The tiers are sealed like an object, so their key is in its metadata. */
@@ -364,17 +365,20 @@ async function opens(kms: Kms, { name, check }: KeyRecord): Promise<boolean> {
 }
 
 const ADVICE =
-  "Start with the right key. To replace it, give a key with a new name first, and the old one after it. " +
-  "If it is lost for good, start once with --accept-key-loss. That flag is ignored if the previous start had it too";
+  "Start with the right key. To replace a key, list the new key first, under a new name, and then the old key. " +
+  "If the key is permanently lost, start once with --accept-key-loss. That flag is ignored if the previous start had it too";
 
 function otherKey(name: string): KmsError {
   return new KmsError(
     "CannotDecrypt",
-    `the master key ${name} is not the one that these drives know by that name. ${ADVICE}`,
+    `the master key ${name} does not match the key of that name that these drives use. ${ADVICE}`,
   );
 }
 
 function foreignKeys(known: readonly KeyRecord[]): KmsError {
   const names = known.map(({ name }) => name).join(", ");
-  return new KmsError("KeyNotFound", `none of the master keys that these drives know is given: ${names}. ${ADVICE}`);
+  return new KmsError(
+    "KeyNotFound",
+    `none of the master keys that these drives use is configured: ${names}. ${ADVICE}`,
+  );
 }

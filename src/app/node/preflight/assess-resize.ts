@@ -250,7 +250,7 @@ function roomObstacles(room: Room | null, deleteBytes: number | null, isCounted:
     `${bytesText(room.roomBytes)}: the fullest drive decides, and a margin is kept. ` +
     `Add drives, or delete ${deleteBytes === null ? "" : `about ${bytesText(deleteBytes)} of `}objects first`;
   const uncounted =
-    "all that is used on the file systems was taken for objects. " +
+    "this estimate counts all used space on the file systems as objects. " +
     "If other files are there, serve the old arguments until sherd has counted the objects";
   return isCounted ? [figures] : [figures, uncounted];
 }

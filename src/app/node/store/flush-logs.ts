@@ -1,5 +1,7 @@
 /** Has all nodes write what their commit logs hold to the drives' folders, as a copy by file needs. */
+
 import { z } from "zod";
+import { counted } from "#base/core/formats/counted.ts";
 import { Generations } from "#base/core/generations.ts";
 import { PEER_TOPIC, type Peer, type Peers } from "#base/core/peers.ts";
 import { RpcTopic } from "#base/core/rpc-topic.ts";
@@ -40,7 +42,9 @@ async function flushDrive({ drive, endpoint }: DriveSlot): Promise<string[]> {
 
   const left = await drive.applyAcknowledged();
   if (!left.ok) return [left.error.message];
-  return left.value === 0 ? [] : [drive.stuckText ?? `${endpoint} still has ${left.value} keys only in its commit log`];
+  return left.value === 0
+    ? []
+    : [drive.stuckText ?? `${endpoint} still has ${counted(left.value, "key")} only in its commit log`];
 }
 
 async function flushPeer(peer: Peer, id: string): Promise<string[]> {

@@ -189,7 +189,7 @@ function adviseBucket(takeover: Takeover, bucket: string): string[] {
   if (bucketPolicyGivesMore(policy)) {
     notes.push(
       `bucket ${bucket}: its policy may allow more than on MinIO, because it names users, or has conditions that are ` +
-        "judged as AWS does. Check it before the start",
+        "evaluated as on AWS. Check it before the start",
     );
   }
   return metadata === null ? notes : [...notes, ...adviseGoingBack(takeover, bucket, metadata)];

@@ -129,7 +129,7 @@ function lostRights(by: IdentityFiles, policy: string, document: JsonObject | nu
     `${policy} no longer allows changing the settings of a bucket, or deleting it. ` +
     `If it should, add the resource ${arns.join(", ")}`;
   const gained =
-    `${policy} may allow more than on MinIO: its conditions on ${keys.join(", ")} are judged as AWS does ` +
+    `${policy} may allow more than on MinIO: its conditions on ${keys.join(", ")} are evaluated as on AWS ` +
     "if a request has no such value, or several. Check it before the start";
   const notes = [...(arns.length > 0 ? [lost] : []), ...(keys.length > 0 ? [gained] : [])];
   notes.push(...stricterRequests(compiled).map((text) => `${policy} ${text}`));
@@ -139,6 +139,6 @@ function lostRights(by: IdentityFiles, policy: string, document: JsonObject | nu
   if (unread === null) return notes;
   return [
     ...notes,
-    `before going back to MinIO, rewrite ${policy}: it has ${unread}, so MinIO may ignore it, a Deny too`,
+    `before going back to MinIO, rewrite ${policy}: it has ${unread}, so MinIO may ignore the policy, including any Deny`,
   ];
 }

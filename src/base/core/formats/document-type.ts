@@ -123,7 +123,7 @@ export class DocumentType<T extends object> {
     const parsed = schema.safeParse(stored.fields, { reportInput: true });
     if (!parsed.success) {
       const isNewer = parsed.error.issues.some(isUnknownWord);
-      return isNewer ? { kind: "newer", what: "has a word that this release does not know" } : { kind: "damaged" };
+      return isNewer ? { kind: "newer", what: "has a value that this release does not know" } : { kind: "damaged" };
     }
 
     attachUnknownFields(parsed.data, stored.fields);

@@ -10,6 +10,10 @@ export function addFeedMetrics(metrics: Metrics, stats: () => readonly FeedStats
       feeds.map((feed) => [{ stream: feed.name }, feed[field]]);
 
     gauge("sherd_live_subscribers", "Clients of this node that follow a trace, the log or events", each("subscribers"));
-    counter("sherd_live_dropped_total", "Records dropped because such a client was too slow", each("dropped"));
+    counter(
+      "sherd_live_dropped_total",
+      "Trace, log or event records dropped because a client read too slowly",
+      each("dropped"),
+    );
   });
 }

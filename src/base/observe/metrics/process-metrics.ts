@@ -32,7 +32,7 @@ export function addProcessMetrics(metrics: Metrics, sources: ProcessSources): vo
   metrics.add("node", (families) => {
     const { gauge } = families;
     gauge("minio_software_version_info", "Version of the server", [[{ version }, 1]]);
-    gauge("sherd_build_info", "The release and commit of the server, and the versions that it knows", [
+    gauge("sherd_build_info", "Release and commit of the server, and its supported wire versions and feature levels", [
       [buildLabels, 1],
     ]);
     gauge("minio_node_process_starttime_seconds", "Process start time, as a Unix timestamp", [[{}, startedMs / 1000]]);

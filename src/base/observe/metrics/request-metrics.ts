@@ -15,12 +15,12 @@ export function requestFamilies({ gauge, counter }: Families, requests: RequestC
   );
   counter(
     `${NAME}_errors_total`,
-    "S3 requests that ended with 4xx or 5xx, except for a 404 that says that a setting is not set",
+    "S3 requests that ended with 4xx or 5xx, excluding 404 responses for unset bucket settings",
     each((c) => c.errors4xx + c.errors5xx),
   );
   counter(
     `${NAME}_4xx_errors_total`,
-    "S3 requests that ended with 4xx, except for a 404 that says that a setting is not set",
+    "S3 requests that ended with 4xx, excluding 404 responses for unset bucket settings",
     each((c) => c.errors4xx),
   );
   counter(
@@ -95,7 +95,7 @@ export function bucketFamilies({ gauge, counter }: Families, requests: RequestCo
   );
   counter(
     `${NAME}_4xx_errors_total`,
-    "S3 requests of the bucket that ended with 4xx, except for a 404 that says that a setting is not set",
+    "S3 requests of the bucket that ended with 4xx, excluding 404 responses for unset bucket settings",
     each((c) => c.errors4xx),
   );
   counter(

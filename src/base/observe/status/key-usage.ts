@@ -52,7 +52,7 @@ export function usesText({ versions, uploads, bucketDefaults, documents }: KeyUs
     versions > 0 && counted(versions, "version"),
     uploads > 0 && counted(uploads, "open upload"),
     bucketDefaults > 0 && `the default encryption of ${counted(bucketDefaults, "bucket")}`,
-    documents > 0 && `${counted(documents, "document")} with users or settings`,
+    documents > 0 && `${counted(documents, "system object")} with users or settings`,
   ];
   return parts.filter(Boolean).join(", ");
 }

@@ -36,5 +36,5 @@ export function levelLine({ level, next, obstacles, nodes }: LevelFacts): string
 
   const hasBegun = nodes.some(({ report }) => report !== null && report.floor > level);
   if (hasBegun) return `${level}; the change to level ${next} was interrupted: run sherd upgrade finish again`;
-  return `${level}; every node can run level ${next}: run sherd upgrade finish, after which there is no way back`;
+  return `${level}; every node can run level ${next}: run sherd upgrade finish, after which you cannot downgrade`;
 }

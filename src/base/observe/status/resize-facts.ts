@@ -88,11 +88,11 @@ export function resizeLines(facts: ResizeFacts): string[] {
 }
 
 export function changeText({ from, to, isTurnedBack }: ResizeChange): string {
-  return `${isTurnedBack ? "turned back, " : ""}from ${from.join(" ")} to ${to.join(" ")}`;
+  return `${isTurnedBack ? "reverted, " : ""}from ${from.join(" ")} to ${to.join(" ")}`;
 }
 
 function progressText({ state, progress }: ResizeFacts): string {
-  if (state === "done") return "done; the old shape is cleared away at the next stop or start";
+  if (state === "done") return "done; the old layout is removed at the next stop or start";
   if (progress === null) return "nothing moves yet";
 
   const percent = progress.share === null ? "" : `${Math.floor(100 * progress.share)} %, `;

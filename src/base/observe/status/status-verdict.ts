@@ -14,10 +14,10 @@ import {
 /** A store that is fuller than this needs attention. */
 const USED_SHARE_MAX = 0.9;
 
-const CHECK_TARGET = "Check the target. What it has not accepted is retried.";
-const CHECK_TIER = "Test the tier in the console's Settings, under Tiers. The work is retried.";
-const CHECK_FAILING_LOOP = "Mend the cause. The work is retried.";
-const CHECK_HUNG_LOOP = "Check the drives and the network. If they are in order, restart the node and report it.";
+const CHECK_TARGET = "Check the target. sherd retries automatically.";
+const CHECK_TIER = "Test the tier in the console's Settings, under Tiers. sherd retries automatically.";
+const CHECK_FAILING_LOOP = "Fix the error above. sherd retries automatically.";
+const CHECK_HUNG_LOOP = "Check the drives and the network. If both are healthy, restart the node and report a bug.";
 /** For each queue: its name, what it holds, and what to do if it is stuck. */
 const QUEUES: Readonly<Record<QueueKind, { readonly name: string; readonly item: string; readonly action: string }>> = {
   events: { name: "The queue of event target", item: "event", action: CHECK_TARGET },
@@ -26,11 +26,11 @@ const QUEUES: Readonly<Record<QueueKind, { readonly name: string; readonly item:
   replication: {
     name: "Replication to",
     item: "version",
-    action: "Check the target, and that its rule is enabled. The bucket's tab Replication lists the versions.",
+    action: "Check the target, and that its rule is enabled. The bucket's Replication tab lists the versions.",
   },
-  "tier-journal": { name: "The journal of tiers", item: "record", action: CHECK_TIER },
-  restores: { name: "The queue of restores", item: "version", action: CHECK_TIER },
-  transitions: { name: "The queue of transitions", item: "key", action: CHECK_TIER },
+  "tier-journal": { name: "The tier journal", item: "record", action: CHECK_TIER },
+  restores: { name: "The restore queue", item: "version", action: CHECK_TIER },
+  transitions: { name: "The transition queue", item: "key", action: CHECK_TIER },
   heal: { name: "The heal queue", item: "key", action: "Check the drives. mc admin logs names the keys." },
   unknown: { name: "A queue of a later release", item: "item", action: "Run sherd status on a node of that release." },
 };
@@ -188,7 +188,7 @@ function diskNotes({ sets, driveCounts, sharedDisks }: StatusFacts): string[] {
 
   const notes = [`${which} are one disk: ${outcome}.`];
   if (others.length > 0) notes.push(`Drives also share ${counted(others.length, "other disk")}.`);
-  if (isAll) notes.push("That is fine for a trial. For real data, give each drive its own disk.");
+  if (isAll) notes.push("That is fine for evaluation. For real data, give each drive its own disk.");
   return notes;
 }
 
@@ -204,14 +204,15 @@ function siteNotes({ replication }: StatusFacts): string[] {
 function nodeProblem(node: string, { drives, incompatible }: StatusFacts): Problem {
   const reason = incompatible.find((one) => one.node === node)?.reason;
   if (reason !== undefined) {
-    const action = "Run the same release on both nodes, or two consecutive ones. Do not replace its drives.";
+    const action = "Run the same release on both nodes, or two consecutive releases. Do not replace the node's drives.";
     return { text: `Node ${node} is refused: ${reason}.`, action };
   }
 
   const count = drives.filter((drive) => drive.node === node).length;
   return {
     text: `Node ${node} is offline, with ${counted(count, "drive")}.`,
-    action: "Start sherd on it, or check the network. Do not replace its drives: they catch up when it returns.",
+    action:
+      "Start sherd on the node, or check the network. Do not replace its drives: they catch up when the node returns.",
   };
 }
 
@@ -227,7 +228,9 @@ function driveProblems(drive: DriveRow, { nodes, sets }: StatusFacts): Problem[]
   }
   if (state === "failing") {
     const ifSafe =
-      set.readTolerance > 0 ? `To replace it, unmount it and ${replacing(path)}` : "Keep it until its set is healthy.";
+      set.readTolerance > 0
+        ? `To replace the drive, unmount it and ${replacing(path)}`
+        : "Keep the drive until its set is healthy.";
     return [{ text: `${name} returns I/O errors.`, action: `Check dmesg and smartctl. ${ifSafe}` }];
   }
   if (state === "full") {
@@ -235,25 +238,26 @@ function driveProblems(drive: DriveRow, { nodes, sets }: StatusFacts): Problem[]
   }
 
   if (progress === null || progress.failed === 0) return [];
-  const text = `${name} could not be healed of ${counted(progress.failed, "key")} yet.`;
-  return [{ text, action: "They are retried. mc admin logs shows the cause." }];
+  const text = `${name} has ${counted(progress.failed, "key")} that could not be healed yet.`;
+  return [{ text, action: "sherd retries automatically. mc admin logs shows the cause." }];
 }
 
 function offlineAction({ path, reason, advice }: DriveRow, { readTolerance }: SetRow): string {
   if (readTolerance < 0) return "Bring this drive back. Do not format it: the other drives cannot rebuild its data.";
-  if (reason === "" || advice === undefined) return `Check its mount and dmesg. If it is broken, ${replacing(path)}`;
+  if (reason === "" || advice === undefined)
+    return `Check its mount and dmesg. If the drive is broken, ${replacing(path)}`;
   return advice || "The drive is used again as soon as that is done, without a restart.";
 }
 
 /** The end of a sentence that says how to replace a drive. */
 function replacing(path: string): string {
-  return `mount an empty drive at ${path}, writable by the user of sherd. It is rebuilt without a restart.`;
+  return `mount an empty drive at ${path}, writable by sherd's user. The drive is rebuilt without a restart.`;
 }
 
 function lostProblems({ lostVersions }: StatusFacts): Problem[] {
   if (lostVersions === 0) return [];
   const text = `Too few shards are left of ${counted(lostVersions, "object version")}.`;
-  return [{ text, action: "sherd lost lists them. Restore them from a backup or a replica, or delete them." }];
+  return [{ text, action: "sherd lost lists the versions. Restore them from a backup or a replica, or delete them." }];
 }
 
 function spaceProblems({ usedBytes, usableBytes }: StatusFacts): Problem[] {
@@ -264,7 +268,7 @@ function spaceProblems({ usedBytes, usableBytes }: StatusFacts): Problem[] {
 
 function resizeProblems({ resize }: StatusFacts): Problem[] {
   if (resize?.state !== "stuck") return [];
-  const action = "sherd pool status says what it waits for. It goes on by itself when that is mended.";
+  const action = "sherd pool status shows the cause. The resize continues automatically once you fix the cause.";
   return [{ text: "The resize is stuck.", action }];
 }
 
@@ -295,7 +299,7 @@ function backgroundProblems({ moves, replication }: StatusFacts): Problem[] {
       problems.push({
         text: `Replication target ${host} differs in ${counted(comparison.differences, "version")}.`,
         action:
-          "sherd replicate status names them. If the target has lost data, start a resync. " +
+          "sherd replicate status lists the versions. If the target has lost data, start a resync. " +
           "For a site, run: mc admin replicate resync start THIS_SITE OTHER_SITE",
       });
     }

@@ -111,11 +111,11 @@ function readsStatement({ principals, actionNames, actions, resources, condition
 /** Names the first element of a policy that MinIO may reject or ignore, or returns null. `document` is its JSON. */
 export function unreadByMinio(document: unknown, { statements }: Policy): string | null {
   const written = Written.safeParse(document).data;
-  if (written === undefined) return "a Statement that is no list";
+  if (written === undefined) return "a Statement that is not a list";
 
   const remarks = [written, ...written.Statement].flatMap((item) => Object.entries(item));
   const remark = remarks.find(([name, value]) => /^s?id$/i.test(name) && typeof value !== "string");
-  if (remark !== undefined) return `an ${remark[0]} that is no text`;
+  if (remark !== undefined) return `an ${remark[0]} that is not a string`;
 
   for (const { actionNames, resources } of statements) {
     const action = actionNames.find((name) => !isSpelled(name));

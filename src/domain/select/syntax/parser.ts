@@ -70,7 +70,10 @@ function selectList(reader: TokenReader): SelectItem[] | null {
   if (reader.isSymbol("*") || isAliasStar) {
     for (let left = isAliasStar ? 3 : 1; left > 0; left--) reader.next();
     if (reader.isSymbol(",")) {
-      throw new SelectError("ParseAsteriskIsNotAloneInSelectList", "Other expressions are not allowed beside *.");
+      throw new SelectError(
+        "ParseAsteriskIsNotAloneInSelectList",
+        "Other expressions are not allowed together with *.",
+      );
     }
     return null;
   }
@@ -78,7 +81,10 @@ function selectList(reader: TokenReader): SelectItem[] | null {
   const items: SelectItem[] = [];
   do {
     if (reader.isSymbol("*")) {
-      throw new SelectError("ParseAsteriskIsNotAloneInSelectList", "Other expressions are not allowed beside *.");
+      throw new SelectError(
+        "ParseAsteriskIsNotAloneInSelectList",
+        "Other expressions are not allowed together with *.",
+      );
     }
     if (items.length >= ITEMS_MAX) {
       throw new SelectError("ExpressionTooLong", `A SELECT list has at most ${ITEMS_MAX} expressions.`);

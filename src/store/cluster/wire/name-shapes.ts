@@ -58,7 +58,7 @@ export const uploadPath: Shape<string> = checked(
 /** The path of a small state file ("note") to write, below sherd's directory. */
 export const notePath: Shape<string> = checked(
   (value) => value.length <= PATH_MAX && value.split("/").every(isName) && !OF_THE_OWNER.test(value),
-  "the path of a note",
+  "the path of a state file",
 );
 
 export const versionId: Shape<string> = checked(

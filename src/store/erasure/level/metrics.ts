@@ -3,6 +3,6 @@ import type { Metrics } from "#base/observe/metrics/metrics.ts";
 
 export function addLevelMetrics(metrics: Metrics, level: () => number): void {
   metrics.add("cluster", ({ gauge }) => {
-    gauge("sherd_store_level", "The level of the store, which sherd upgrade finish raises", [[{}, level()]]);
+    gauge("sherd_store_level", "The store's feature level, which sherd upgrade finish raises", [[{}, level()]]);
   });
 }

@@ -128,7 +128,10 @@ export class StoreLevel {
 
     const { level, next, obstacles } = await this.facts(ownName);
     if (obstacles.length > 0) {
-      throw new UpgradeError("NotEveryNode", `level ${next} waits for ${obstacles.join("; ")}. Nothing was changed`);
+      throw new UpgradeError(
+        "NotEveryNode",
+        `feature level ${next} waits for ${obstacles.join("; ")}. Nothing was changed`,
+      );
     }
 
     if (next === FIRST_LEVEL) return;
@@ -136,7 +139,7 @@ export class StoreLevel {
     confirm();
     if (next > level) await this.raiseFloors(next, ownName);
     await layoutStore.change((layout) => this.withLevel(layout, next));
-    if (next > level) log.info("store level raised", { from: level, to: next });
+    if (next > level) log.info("feature level raised", { from: level, to: next });
 
     // A start reads the level from pool.bin before it recovers writes. An earlier finish may have ended before this.
     await layoutStore.publish();
@@ -149,7 +152,7 @@ export class StoreLevel {
 
     throw new UpgradeError(
       "NotEveryNode",
-      `${namesOf(missing)} did not confirm level ${floor}. The other nodes already refuse older releases: ` +
+      `${namesOf(missing)} did not confirm feature level ${floor}. The other nodes already refuse older releases: ` +
         "start the new release there, and finish again",
     );
   }

@@ -258,7 +258,7 @@ export class Standby implements DocumentFallback {
     await forEachLimit(paths, READS_AT_ONCE, async (path) => {
       const bytes = await pools.readDocument(path).catch((error: unknown) => nullIfUnavailable(error) ?? undefined);
       totalBytes += (bytes?.length ?? 0) - (documents.get(path)?.length ?? 0);
-      if (totalBytes > BYTES_MAX) throw new QuorumError("WriteQuorum", `the documents exceed ${BYTES_MAX} bytes`);
+      if (totalBytes > BYTES_MAX) throw new QuorumError("WriteQuorum", `the system objects exceed ${BYTES_MAX} bytes`);
       if (bytes === null) documents.delete(path);
       else documents.set(path, bytes?.slice() ?? null);
     });

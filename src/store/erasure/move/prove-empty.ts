@@ -96,6 +96,9 @@ class Proof {
 
     const { poolIndex, setIndex } = this.set;
     const count = `${responses.length} of ${this.majority} needed drives`;
-    throw new QuorumError("ReadQuorum", `${count} of pool ${poolIndex + 1}, set ${setIndex + 1} are sealed and online`);
+    throw new QuorumError(
+      "ReadQuorum",
+      `${count} of pool ${poolIndex + 1}, set ${setIndex + 1} are online and closed to writes`,
+    );
   }
 }

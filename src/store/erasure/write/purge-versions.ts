@@ -5,7 +5,9 @@
  * current. Then drive 1 takes the expiry, and a resolver counts drive 3 for it, because that lacks the version. Such a
  * drive does not count for a patch. So a patch turns the versions into tombstones, which can be removed at any time.
  */
+
 import { NEVER_ABORTED } from "#base/core/cancellation.ts";
+import { counted } from "#base/core/formats/counted.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { PURGE_STATUS_KEY } from "#store/storage/xl-meta/replication-status.ts";
 import { NULL_VERSION_ID } from "#store/storage/xl-meta/uuid.ts";
@@ -34,7 +36,9 @@ export async function purgeIfMissed(at: LockedKey, versionIds: readonly string[]
 
   // A patch that cannot reach its quorum would block the key if this node died. The error has the key healed.
   if (copies.length < quorumsOf({ kind: "patch" }, set).fewest) {
-    throw new QuorumError("WriteQuorum", `only ${copies.length} drives show the version`, { lacksVersion: true });
+    throw new QuorumError("WriteQuorum", `the version is on only ${counted(copies.length, "drive")}`, {
+      lacksVersion: true,
+    });
   }
 
   const removed = batch.map(({ merged }) => merged.header.versionId);

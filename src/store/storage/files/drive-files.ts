@@ -428,7 +428,7 @@ export class DriveFiles {
     ];
 
     const { error } = await this.disk.run(steps, true);
-    return error === 0 ? good(undefined) : bad(this.error(`give back ${dir.name}`, error));
+    return error === 0 ? good(undefined) : bad(this.error(`move back ${dir.name}`, error));
   }
 
   async space(): Promise<DriveOutcome<DriveSpace>> {

@@ -37,16 +37,20 @@ function flowFamilies({ counter, gauge }: Families, facts: FileWorkFacts): void 
   const { flowThreads: threads, dialledLinks, servedLinks } = facts;
   const { counts } = threads;
 
-  counter("sherd_flow_bytes_total", "Bytes of large bodies that native threads (flows) have moved", [
+  counter("sherd_flow_bytes_total", "Bytes of large request and response bodies moved by native transfers", [
     [{ kind: "download" }, counts.downloadBytes],
     [{ kind: "upload" }, counts.uploadBytes],
     [{ kind: "link_write" }, counts.linkWriteBytes],
   ]);
-  counter("sherd_flow_faults_total", "Flows that a drive or a link has ended early", [[{}, counts.faults]]);
-  counter("sherd_flow_refusals_total", "Flows that found no free thread", [[{}, counts.refusals]]);
+  counter("sherd_flow_faults_total", "Native transfers that ended early because a drive or connection failed", [
+    [{}, counts.faults],
+  ]);
+  counter("sherd_flow_refusals_total", "Native transfers that found no free thread", [[{}, counts.refusals]]);
 
-  gauge("sherd_flow_threads", "Running flows, without the threads that serve links", [[{}, threads.running]]);
-  gauge("sherd_flow_threads_max", "Limit on running flows", [[{}, threads.max]]);
+  gauge("sherd_flow_threads", "Running native transfers, excluding the threads that serve shard connections", [
+    [{}, threads.running],
+  ]);
+  gauge("sherd_flow_threads_max", "Maximum number of concurrent native transfers", [[{}, threads.max]]);
   gauge("sherd_shard_links", "Connections for shard files, dialled by this process or served by it", [
     [{ role: "dialled" }, dialledLinks],
     [{ role: "served" }, servedLinks],

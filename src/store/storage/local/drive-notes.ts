@@ -44,7 +44,7 @@ export class DriveNotes {
     const { error } = await this.files.disk.run(steps);
     if (error !== 0) {
       await this.files.disk.run([step.unlink(tmp, Ignore.any)]); // on a full drive it holds the last blocks
-      return bad(this.files.error(`write the note ${name}`, error));
+      return bad(this.files.error(`write the state file ${name}`, error));
     }
 
     this.changes++;

@@ -4,8 +4,10 @@
  * invalid for an erasure-coded pool; `classifyFormats` returns its verdict on a whole pool as a value. Source:
  * docs/internals/format.md §1.1, §1.2.
  */
+
 import { createHash } from "node:crypto";
 import { FormatError } from "#base/core/format-error.ts";
+import { counted } from "#base/core/formats/counted.ts";
 import { FILE_SYSTEM_MODE } from "#base/sys/drive-facts.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
 
@@ -240,7 +242,7 @@ export function classifyFormats(readings: readonly FormatReading[], setSize: num
 
 function layoutMismatch(format: DriveFormat, total: number, setSize: number): string | null {
   const drives = format.sets.length * (format.sets[0]?.length ?? 0);
-  if (drives !== total) return `format.json describes ${drives} drives, the command line ${total}`;
+  if (drives !== total) return `format.json describes ${counted(drives, "drive")}, the command line ${total}`;
 
   const found = format.sets[0]?.length ?? 0;
   if (found === setSize) return null;

@@ -167,7 +167,7 @@ async function unmountedFault(
   if (advice === null) return null;
 
   const { record } = await deps.identify(root.disk, root.path);
-  return record.isOnRoot ? { reason: "it is an older copy on the root file system", advice } : null;
+  return record.isOnRoot ? { reason: "it is a stale copy on the root file system", advice } : null;
 }
 
 function levelFault({ levels = LEVELS }: DriveDeps, found: FoundLevel): Fault | null {
@@ -180,7 +180,7 @@ function levelFault({ levels = LEVELS }: DriveDeps, found: FoundLevel): Fault | 
 
 export const UNRESPONSIVE: Fault = {
   reason: "it is not responding",
-  advice: "It will be used as soon as it does. Check its cables and dmesg.",
+  advice: "sherd will use the drive as soon as it responds. Check its cables and dmesg.",
 };
 
 /** Why a drive is not used, and what to do. */

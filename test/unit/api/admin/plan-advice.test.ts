@@ -57,7 +57,7 @@ describe("drives of MinIO", () => {
     expect(await plan(drives, { MINIO_KMS_SECRET_KEY: key })).toMatchObject({ isPossible: true });
     const without = await plan(drives);
     expect(without.isPossible).toBe(false);
-    expect(without.text).toContain("is sealed by a KMS");
+    expect(without.text).toContain("is encrypted by a KMS");
     expect((await plan(drives, { MINIO_KMS_SECRET_KEY: key.replace("+w=", "+A=") })).isPossible).toBe(false);
     expect(readdirSync(root, { recursive: true }).map(String).sort()).toEqual(state);
   });
@@ -67,7 +67,7 @@ describe("drives of MinIO", () => {
     for (const drive of drives) rmSync(join(drive, ".minio.sys/config/config.json"), { recursive: true });
     const { text, isPossible } = await plan(drives);
     expect(isPossible).toBe(false);
-    expect(text).toMatch(/users and access keys cannot be read \(such as \S+\): .* is sealed by a KMS/);
+    expect(text).toMatch(/users and access keys cannot be read \(such as \S+\): .* is encrypted by a KMS/);
   });
 
   test("that need MinIO's root name it [slow]", async () => {

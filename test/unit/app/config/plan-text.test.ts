@@ -22,7 +22,7 @@ test("usable bytes follow the smallest drive of each set", () => {
     }),
   );
   expect(text).toContain("2.0 TiB usable of 7.0 TiB, 2.0 TiB of it free");
-  expect(text).toContain("of each set 2 drives may fail for reads, 1 for writes");
+  expect(text).toContain("in each set, 2 drives may fail for reads, 1 for writes");
   expect(text).toContain("set 1: /d1 (empty) /d2 (empty)");
   expect(text).not.toContain("share a file system");
 });
@@ -82,4 +82,16 @@ test("the plan of several nodes says how many of them may be offline", () => {
   expect(four).toContain("set 1: http://n1:9000/d1 (empty) http://n2:9000/d1 http://n3:9000/d1");
   expect(planOf(["http://n{1...4}/d"], 2)).toContain("any 2 nodes may be offline for reads, 1 for writes");
   expect(planOf(["http://n{1...2}/d{1...2}"], 2)).toContain("any 1 node may be offline for reads, 0 for writes");
+});
+
+test("a count of one takes the singular", () => {
+  const drive = { state: "empty", device: 1, totalBytes: TIB, freeBytes: TIB, escapedKeys: 1, tombstones: 1 };
+  const text = planText(
+    layoutPools(["/data"]),
+    () => ({ standardParity: 0, reducedParity: 0 }),
+    () => drive,
+  );
+
+  expect(text).toContain("1 drive, 1 erasure set of 1");
+  expect(text).not.toMatch(/\b1 [a-z]+s\b/);
 });

@@ -61,7 +61,7 @@ test.each([
   ["replicate failed old", "takes SERVER/BUCKET[/PREFIX]"],
   ["import --workers 0 old new", "from 1 to 64"],
   ["import old new/b", "name a bucket on both sides"],
-  ["import old/b old/b", "the same place"],
+  ["import old/b old/b", "the same location"],
   ["import old/b new/b/p", "keys keep their names"],
   ["import --follow --final old new", "exclude each other"],
   ["import --since 2030-01-01T00:00:00Z old new", "needs --final"],

@@ -299,7 +299,7 @@ describe("the plan", () => {
       "freed no drive",
       "",
       "to move about 10.0 KiB in 1 version",
-      expect.stringContaining("time about 10 s at the mover's limit of 1.0 KiB/s"),
+      expect.stringContaining("time about 10 s at the bandwidth limit of 1.0 KiB/s"),
       expect.stringContaining("room the fullest drive needs about 11.3 KiB and has"),
       "",
       "sherd has not served these drives yet. Check the takeover too: sherd plan 'd{1...4}'",
@@ -346,8 +346,8 @@ describe("the plan", () => {
     const filled = [machine.format(`${[1, 2, 3, 4].map((i) => `d${i}/.sherd-resize/new`).join(" ")} d5`, "", store)];
 
     machine.note("d5", {});
-    expect((await machine.plan([FIVE])).text).toContain("a return to MinIO is not possible until it has ended");
-    expect((await machine.plan([FOUR, "--resize-from", FIVE])).text).toContain("these arguments turn it back");
+    expect((await machine.plan([FIVE])).text).toContain("a return to MinIO is not possible until the resize has ended");
+    expect((await machine.plan([FOUR, "--resize-from", FIVE])).text).toContain("these arguments revert the resize");
 
     machine.note("d5", { serial: 2, hasEnded: true, drained, filled });
     expect((await machine.plan([FIVE])).text).toContain("possible after the next clean stop of the server");

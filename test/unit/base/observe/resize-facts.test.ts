@@ -75,7 +75,7 @@ test("it is done when its sources are drained, also one that was given up before
   const facts = resizeFacts({ ...CHANGE, isTurnedBack: true }, [source("drained", null)], null);
 
   expect(resizeLines(facts)).toEqual([
-    "turned back, from /a /b to /d{1...4}",
-    "done; the old shape is cleared away at the next stop or start",
+    "reverted, from /a /b to /d{1...4}",
+    "done; the old layout is removed at the next stop or start",
   ]);
 });

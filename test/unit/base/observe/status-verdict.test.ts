@@ -126,7 +126,7 @@ test.each([
   [{ space: SPACE }, "safe", 0, "objects 0 B, parity 0 B, other files 2.0 GiB, free 6.0 GiB"],
   [without(4), "no-write", 4, "writes need 1 more drive, 0 drives for reads"],
   [without(6), "no-read", 4, "reads need 2 more drives"],
-  [{ lostVersions: 2 }, "data-lost", 4, "sherd lost lists them"],
+  [{ lostVersions: 2 }, "data-lost", 4, "sherd lost lists the versions"],
 ] as [Partial<StatusFacts>, StatusSummary["state"], number, string][])("case %#", (facts, state, code, words) => {
   const summary = summaryOf(facts);
   expect([summary.state, exitCodeOf(summary)]).toEqual([state, code]);
@@ -187,7 +187,7 @@ test("nodes that run different builds are listed by build, and one without a com
   const text = statusText(summary);
   expect(text).toContain("The nodes run 2 different builds");
   expect(text).toMatch(
-    /1.0.0, commit abc, wire 10, level 1, drive format 3\n +on a:9000, c:9000\n +1.1.0, commit abc, wire 10-11/,
+    /1.0.0, commit abc, wire 10, feature level 1, drive format 3\n +on a:9000, c:9000\n +1.1.0, commit abc, wire 10-11/,
   );
   expect(text).toContain("Node b:9000 is refused: no common wire version.");
 });

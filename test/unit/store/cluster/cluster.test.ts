@@ -298,7 +298,9 @@ test("a build that cannot run the level of a peer is cut off, and learns which r
 
   next.requireLevel(2);
   expect(links()[1]).toBe(false);
-  expect(await old.levelRefused).toBe("the store is at level 2, and this release runs level 1: install sherd 1.1.0");
+  expect(await old.levelRefused).toBe(
+    "the store is at feature level 2, and this release supports level 1: install sherd 1.1.0",
+  );
 
   await waitFor("a refused dial", () => nodes[1].lines.some((line) => /not connected.*install sherd 1.1.0/.test(line)));
   expect(links()).toEqual([false, false]);

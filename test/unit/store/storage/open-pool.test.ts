@@ -331,7 +331,8 @@ test("a drive that does not answer delays a start only briefly, and is closed if
     expect({ ops, used: used(start), words: start.words }).toEqual({
       ops,
       used: [true, false, true, true],
-      words: "/d2 is not used: it is not responding. It will be used as soon as it does. Check its cables and dmesg.",
+      words:
+        "/d2 is not used: it is not responding. sherd will use the drive as soon as it responds. Check its cables and dmesg.",
     });
     expect(ms).toBeLessThanOrEqual(SILENT_MS + 2_000);
     lift();

@@ -97,7 +97,7 @@ function PublicAccess({ bucket, policy }: { bucket: string; policy: string }) {
         </>
       }
     >
-      {!isOpen && <p className="soft">The bucket policy allows the public nothing.</p>}
+      {!isOpen && <p className="soft">The bucket policy allows no public access.</p>}
       <ul className="rules">
         {arns.map((arn) => (
           <li key={arn}>

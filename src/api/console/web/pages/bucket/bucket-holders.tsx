@@ -239,7 +239,7 @@ function TakeAwayDialog({ holding, onClose }: { holding: Holding; onClose: () =>
         <Name>{holding.abilities}</Name>
       </p>
       <p className="soft">
-        It ends at once, also for their access keys and shared links. What other policies or groups allow stays.
+        Access ends at once, also for access keys and shared links. Other policies and groups still apply.
       </p>
     </ConfirmDialog>
   );

@@ -194,7 +194,7 @@ function EmptyBucket({ bucket, onEnd }: { bucket: string; onEnd: () => void }) {
 
   return (
     <Card title="Empty this bucket" aside={button}>
-      <p className="soft">Deletes everything in it for good. The bucket and its settings stay.</p>
+      <p className="soft">Permanently deletes everything in the bucket. The bucket and its settings stay.</p>
       {dialog}
     </Card>
   );

@@ -148,7 +148,7 @@ export function EditTarget({ bucket, target, onClose }: { bucket: string; target
 
   const submit = async () => {
     if (isMoved && destination.secretKey === "")
-      throw new FieldError("Secret key", "Enter it again for the new place.");
+      throw new FieldError("Secret key", "Enter the secret key again for the new target.");
 
     const current = (await listTargets(bucket)).find(({ arn }) => arn === target.arn);
     if (current === undefined || settingsOf(current) !== settingsOf(target))
@@ -176,7 +176,7 @@ export function EditTarget({ bucket, target, onClose }: { bucket: string; target
       <BandwidthField hint="At least 100. Empty: no limit." value={bandwidth} onChange={setBandwidth} />
       <p className="outcome">
         The rules stay, and so does everything that waits to be sent.
-        {isMoved && " If the new place lacks what was sent before, start a resync afterwards."}
+        {isMoved && " If the new target lacks what was sent before, start a resync afterwards."}
       </p>
     </FormDialog>
   );

@@ -162,7 +162,7 @@ function marginOf(summary: StatusSummary): string {
     `${name} needs ${plural(-tolerance, "more drive")} online before it can be ${what} again.`;
   if (set.readTolerance < 0) return needed(set.readTolerance, "read");
   if (set.writeTolerance < 0) return needed(set.writeTolerance, "written");
-  if (set.parity === 0) return "A drive that fails takes its data with it. Keep a copy elsewhere.";
+  if (set.parity === 0) return "If a drive fails, its data is lost. Keep a copy elsewhere.";
 
   const healed = summary.secondsLeft ? `Healing ends in about ${formatDuration(1000 * summary.secondsLeft)}.` : "";
   if (summary.state === "at-risk" || summary.sets.some(({ diskTolerance }) => diskTolerance === 0)) return healed;

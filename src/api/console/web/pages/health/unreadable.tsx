@@ -133,7 +133,7 @@ function QuarantineDialog({ isCluster, onClose }: { isCluster: boolean; onClose:
         )}
       </Loaded>
       <p className="soft">
-        If an old drive has the other shards, bring it back first. To restore a version or delete it for good, stop{" "}
+        If an old drive has the other shards, bring it back first. To restore or permanently delete a version, stop{" "}
         {isCluster ? "all nodes, mount all drives on one machine," : "the server"} and run one of these with the
         directories of the drives:
       </p>

@@ -38,7 +38,7 @@ export function GrantFields(props: {
     const options = [...new Set([...buckets, grant.bucket])].map((name) => [name, name] as const);
 
     return (
-      <fieldset key={i} className="grant" aria-label={`Place ${i + 1}`}>
+      <fieldset key={i} className="grant" aria-label={`Grant ${i + 1}`}>
         <Select label="Bucket" value={grant.bucket} onChange={(bucket) => set({ bucket })} options={options} />
         <Field
           label="Folder"

@@ -135,9 +135,9 @@ function DeleteGroupDialog({ group: { name, members }, onClose }: { group: Group
 }
 
 function fateOfMembers(count: number): string {
-  if (count === 0) return "It has no members.";
-  if (count === 1) return "Its one member stays a user, and loses the group's rights.";
-  return `Its ${plural(count, "member")} stay users, and lose the group's rights.`;
+  if (count === 0) return "The group has no members.";
+  if (count === 1) return "Its one member stays a user, and loses the group's permissions.";
+  return `Its ${plural(count, "member")} stay users, and lose the group's permissions.`;
 }
 
 function EditGroup({ name, onClose }: { name: string; onClose: () => void }) {

@@ -67,7 +67,9 @@ function restrictionOf(permissions: Permissions): { policy: object; description?
 
   const policy = policyOf(grants);
   if (new Blob([JSON.stringify(policy)]).size > POLICY_BYTES_MAX)
-    throw new Error("These are too many places for one key. Give them to a user, and make a key for that user.");
+    throw new Error(
+      "One key cannot list this many buckets and folders. Grant them to a user, and create a key for that user.",
+    );
   return { policy, description: descriptionOf(grants) };
 }
 
@@ -192,7 +194,7 @@ function EditKeyForm({ of, stored, onClose }: { of: AccessKey; stored: Permissio
         newName: name,
         newExpiration: expiresMs && new Date(expiresMs).toISOString(),
         newPolicy: restriction?.policy,
-        newDescription: restriction && (restriction.description ?? "All rights of its user"),
+        newDescription: restriction && (restriction.description ?? "All permissions of its user"),
       },
     });
 

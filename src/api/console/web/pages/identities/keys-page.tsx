@@ -155,7 +155,7 @@ function columnsOf(uses: Readonly<Record<string, KeyUse>> | undefined): Column<A
       title: "Permissions",
       className: "soft spare",
       cell: ({ impliedPolicy, description }) => (
-        <Name>{impliedPolicy ? "All of its user" : (description ?? "Restricted")}</Name>
+        <Name>{impliedPolicy ? "Same as its user" : (description ?? "Restricted")}</Name>
       ),
     },
     {

@@ -108,7 +108,7 @@ function DeleteVersionDialog({ bucket, version, onClose }: { bucket: string; ver
   return (
     <ConfirmDialog
       name="delete-version"
-      title="Delete this version for good?"
+      title="Delete this version permanently?"
       action="Delete version"
       needs={`s3:DeleteObjectVersion on ${bucket}/${key}`}
       onSubmit={() => s3("DELETE", bucket, { key, query: { versionId } })}

@@ -10,13 +10,13 @@ export function ResizeCard({ resize, aside }: { resize: ResizeFacts; aside?: Rea
   const { state, from, to, isTurnedBack, delays } = resize;
 
   return (
-    <Card title={isTurnedBack ? "Resize, turned back" : "Resize"} aside={aside}>
+    <Card title={isTurnedBack ? "Resize, reverted" : "Resize"} aside={aside}>
       <div className="stack">
         <p>
           From <code>{from.join(" ")}</code> to <code>{to.join(" ")}</code>
         </p>
         {state === "done" ? (
-          <p>Done. The old shape is cleared away at the next stop or start.</p>
+          <p>Done. The old layout is removed at the next stop or start.</p>
         ) : (
           <Moved resize={resize} />
         )}

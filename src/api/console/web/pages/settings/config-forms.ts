@@ -250,7 +250,7 @@ export const CONFIG_FORMS: Readonly<Record<string, ConfigForm>> = {
       {
         key: "role_policy",
         label: "Policies for everyone who signs in",
-        hint: "Such as readonly. Empty: those that the claim “policy” of a person's token names.",
+        hint: "Such as readonly. If empty, the “policy” claim of each person's token names the policies.",
       },
       { key: "display_name", label: "Name on the sign-in page" },
     ],

@@ -36,7 +36,7 @@ const CAUSES: readonly Cause[] = [
     keys: /password$|^auth_token$/,
     text: "The other side refuses these credentials.",
   },
-  { pattern: /status 40[45]/, text: "The host answers, but takes nothing at this path." },
+  { pattern: /status 40[45]/, text: "The host responds, but does not accept requests at this path." },
   { pattern: /name of the table/, keys: /^table$/ },
   { pattern: /^the key .* is a /, keys: /^key$/ },
   { pattern: /no exchange/, keys: /^exchange$/ },
