@@ -1,7 +1,8 @@
 /** The output of `sherd --help`, `sherd COMMAND --help` and `sherd help settings`, generated from the tables. */
 import { FLAGS, type FlagName, type FlagRow } from "#app/client/flags.ts";
+import { OPTION_GROUPS, type OptionGroup } from "#app/config/option-groups.ts";
 import type { OptionRow } from "#app/config/option-row.ts";
-import { OPTION_ROWS } from "#app/config/options.ts";
+import { OPTION_ROWS, OPTIONS } from "#app/config/options.ts";
 import { VERSION } from "#app/config/version.ts";
 import { COMMANDS, CONNECTION_FLAGS, type CommandName, type CommandRow, EXIT_CODES } from "./commands.ts";
 
@@ -9,35 +10,22 @@ const COLUMNS_MAX = 100;
 
 type Row = readonly [left: string, right: string];
 
-/** Environment variables that are not options, with their help texts. */
-export const OTHER_VARIABLES = [
-  ["SHERD_VOLUMES", "space-separated endpoints, used if the command line has none"],
-  ["SHERD_…_FILE", "a file that contains the value; works for the credentials, keys and passwords above"],
-  ["SHERD_CONFIG_ENV_FILE", "a file of KEY=value lines, which override the environment"],
-  ["SHERD_ALERT_WEBHOOK_ENDPOINT", "a URL that is told when the store's health changes; also _AUTH_TOKEN and _DELAY"],
-  [
-    "SHERD_ALERT_MAIL_SERVER",
-    "HOST:PORT for the same by mail; also _FROM, _TO, _SECURITY, _USERNAME, _PASSWORD, _DELAY",
-  ],
-  ["NO_COLOR", "disable coloured output"],
-] as const;
-
 const ENDPOINTS =
   "An endpoint is a drive's directory, or its URL in a cluster. {1...4} expands to 1 2 3 4. " +
-  "With ellipses, each argument is a pool.";
+  "With this notation, each argument is a pool.";
 
 const ONE_SERVER =
-  "A server is an alias of sherd client, HOST:PORT or a URL. " +
-  "Without an alias, the credentials are those in SHERD_ROOT_USER and SHERD_ROOT_PASSWORD.";
+  "SERVER is a client alias, HOST:PORT or a URL. " +
+  "Without an alias, the credentials come from SHERD_ROOT_USER and SHERD_ROOT_PASSWORD.";
 
 const TWO_SERVERS =
-  "Each operand is ALIAS[/BUCKET[/PREFIX]] with an alias of sherd client (its configuration or MC_HOST_ALIAS), or a URL with " +
-  "such a path. For URLs set SHERD_FROM_ACCESS_KEY and SHERD_FROM_SECRET_KEY, and for the second " +
-  "SHERD_TO_ACCESS_KEY and SHERD_TO_SECRET_KEY. Without them the root credentials are used.";
+  "Each operand is ALIAS[/BUCKET[/PREFIX]], with a client alias or a URL as ALIAS. For a URL in the first " +
+  "operand, set SHERD_FROM_ACCESS_KEY and SHERD_FROM_SECRET_KEY. For a URL in the second operand, set " +
+  "SHERD_TO_ACCESS_KEY and SHERD_TO_SECRET_KEY. The default is the root credentials.";
 
 const CREDENTIALS: readonly Row[] = [
   ["SHERD_ROOT_USER", "access key of the administrator (default minioadmin)"],
-  ["SHERD_ROOT_PASSWORD", "its secret key, at least 8 characters (default minioadmin)"],
+  ["SHERD_ROOT_PASSWORD", "secret key, at least 8 characters (default minioadmin)"],
 ];
 
 /** The client's texts name variables that these commands do not read. */
@@ -50,7 +38,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   tier: "check or empty a remote tier",
   drive: "apply or repair the commit logs of drives",
   lifecycle: "see what lifecycle rules remove",
-  upgrade: "follow and finish a change of release",
+  upgrade: "check and finish an upgrade",
 };
 
 /** Returns the overview of all commands. */
@@ -103,7 +91,7 @@ export function commandHelp(name: CommandName): string {
     flags.length === 0 ? "" : `Flags:\n${table(flags)}`,
     name === "server" ? `Environment:\n${table(CREDENTIALS)}` : "",
     name === "server" ? "Run sherd help settings for all flags and variables." : "",
-    opensDrives && name !== "server" ? "Run it with the same environment and flags as the server." : "",
+    opensDrives && name !== "server" ? "Run this command with the same environment and flags as the server." : "",
     `Exit codes:\n${table(exitCodeRows(name))}`,
   ]);
 }
@@ -151,23 +139,30 @@ function exitCodeRows(name: CommandName): Row[] {
   return rows;
 }
 
-/** Returns all flags and variables of the server. */
+/** Returns all flags and variables of the server, grouped by subject. */
 export function settingsHelp(): string {
-  const rows = OPTION_ROWS.map(([, option]): Row => {
-    const variable = `SHERD_${option.env}`;
-    const name = option.flag === null ? `${variable}=${option.value ?? "on|off"}` : `${flagText(option)}, ${variable}`;
-    return [name, `${option.help}${defaultOf(option)}`];
-  });
-  const entries = [...rows, ...OTHER_VARIABLES].map(([name, help]) => `  ${name}\n${paragraph(help, "      ")}`);
-
   return page([
     "The settings of sherd server",
     paragraph(
-      "A flag takes precedence over its variable. The settings that MinIO has too are also read with MINIO_ in " +
-        "place of SHERD_. Durations are 90s, 5m or 1h30m, sizes 64KiB or 1GiB, and switches on or off.",
+      "A flag takes precedence over its variable. Settings that also exist in MinIO accept the prefix MINIO_ " +
+        "instead of SHERD_. Write durations as 90s, 5m or 1h30m, sizes as 64KiB or 1GiB, and switches as on or off.",
     ),
-    entries.join("\n"),
+    ...OPTION_GROUPS.map(settingsSection),
   ]);
+}
+
+function settingsSection({ title, introduction, options, variables = [] }: OptionGroup): string {
+  const rows = [...options.map((name) => settingRow(OPTIONS[name])), ...variables];
+  const entries = rows.map(([name, help]) => `  ${name}\n${paragraph(help, "      ")}`);
+  const preface = introduction === undefined ? [] : [paragraph(introduction, "  "), ""];
+
+  return [`${title}:`, ...preface, ...entries].join("\n");
+}
+
+function settingRow(option: OptionRow): Row {
+  const variable = `SHERD_${option.env}`;
+  const name = option.flag === null ? `${variable}=${option.value ?? "on|off"}` : `${flagText(option)}, ${variable}`;
+  return [name, `${option.help}${defaultOf(option)}`];
 }
 
 function flagText({ flag, value }: Pick<OptionRow, "flag" | "value">): string {

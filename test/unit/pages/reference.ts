@@ -6,9 +6,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseCommandLine } from "#app/cli/command-line.ts";
 import { COMMANDS, EXIT_CODES } from "#app/cli/commands.ts";
-import { OTHER_VARIABLES } from "#app/cli/help-text.ts";
+import { OPTION_GROUPS, type OptionGroup } from "#app/config/option-groups.ts";
 import type { OptionRow } from "#app/config/option-row.ts";
-import { namesOf, OPTION_ROWS } from "#app/config/options.ts";
+import { namesOf, OPTIONS } from "#app/config/options.ts";
 import { operationNamed } from "#base/observe/served-operation.ts";
 import { KNOWN_DIFFERENCES } from "../../compat/differential/known-differences.ts";
 import { setUp } from "../base/observe/metric-samples.ts";
@@ -48,47 +48,72 @@ function commandsPage(): string {
     "",
     MADE,
     "",
-    "`sherd COMMAND --help` prints the same text. Flags may appear anywhere, with one dash or two, as `--name value` or",
-    "`--name=value`.",
+    "This page describes each `sherd` command. To read the same text in a terminal, run `sherd COMMAND --help`.",
+    "For buckets, objects and users, see [the client](../features/client.md). For all flags and variables of",
+    "`sherd server`, see [Settings](settings.md).",
     "",
-    "| exit code | |",
+    "You can put flags before or after the operands, with one dash or two. For example, `--address :9100` and",
+    "`-address=:9100` are equivalent.",
+    "",
+    "The commands share the following exit codes. Each command's section explains what code 1 means for that command.",
+    "",
+    "| exit code | meaning |",
     "|---|---|",
     ...Object.entries(EXIT_CODES).map(([code, words]) => `| ${code} | ${words} |`),
-    "",
-    "`sherd server` also accepts the flags in [settings](settings.md), which `sherd help settings` prints.",
     "",
     ...Object.keys(COMMANDS).flatMap((name) => [`## sherd ${name}`, "", "```text", help(name), "```", ""]),
   ].join("\n");
 }
 
 function settingsPage(): string {
-  const rows = OPTION_ROWS.map(([, option]) => option).sort((a, b) => (a.env < b.env ? -1 : 1));
   return [
     "# Settings",
     "",
     MADE,
     "",
-    "The order of precedence is: flag, `SHERD_` variable, the same name with `MINIO_`, default. An empty",
-    "variable counts as unset. An unknown flag or `SHERD_` variable aborts startup and suggests the closest match.",
+    "This page lists the flags and environment variables of `sherd server`. To read the list in a terminal, run",
+    "`sherd help settings`. Most deployments need to set only `SHERD_ROOT_USER` and `SHERD_ROOT_PASSWORD`. After you",
+    "change a flag or variable, restart the server.",
     "",
-    "Durations are `90s`, `1.5h`, `1h30m`; sizes are `64KiB`, `1GiB`; switches are `on` and `off`.",
+    "For each setting, sherd uses the first value that it finds in this order:",
     "",
-    "| variable | flag | default | |",
-    "|---|---|---|---|",
-    ...rows.map(settingLine),
+    "1. The flag, such as `--address`.",
+    "2. The `SHERD_` variable, such as `SHERD_ADDRESS`.",
+    "3. The same variable with the prefix `MINIO_`, such as `MINIO_ADDRESS`, unless the description excludes that",
+    "   prefix. Any other names in the description come next.",
+    "4. For some settings, the value [stored on the drives](../migrate/in-place.md#stored-settings).",
+    "5. The default.",
     "",
-    "| other variables | |",
-    "|---|---|",
-    ...OTHER_VARIABLES.map(([name, help]) => `| \`${name}\` | ${cell(help)} |`),
+    "An empty variable counts as unset. If you misspell a flag or a `SHERD_` variable, the server refuses to start and",
+    "suggests the closest match.",
     "",
+    "Write durations as `90s`, `1.5h` or `1h30m`, sizes as `64KiB` or `1GiB`, and switches as `on` or `off`.",
+    "",
+    "Separate guides describe the settings of [identity providers](../features/identities.md),",
+    "[event targets](../features/events.md) and [audit targets](../operate/audit.md).",
+    "",
+    ...OPTION_GROUPS.flatMap(settingsSection),
   ].join("\n");
+}
+
+function settingsSection({ title, introduction, options, variables = [] }: OptionGroup): string[] {
+  return [
+    `## ${title}`,
+    "",
+    ...(introduction === undefined ? [] : [introduction, ""]),
+    "| variable | flag | default | description |",
+    "|---|---|---|---|",
+    ...options.map((name) => settingLine(OPTIONS[name])),
+    ...variables.map(([name, help]) => `| \`${name}\` |  |  | ${cell(help)} |`),
+    "",
+  ];
 }
 
 function settingLine(option: OptionRow): string {
   const { env, flag, value, fallback, help, isOurs } = option;
   const others = namesOf(option).filter((name) => name !== `SHERD_${env}` && name !== `MINIO_${env}`);
   const also = [
-    ...(isOurs === true ? ["no `MINIO_` name"] : []),
+    ...(isOurs === true ? ["`SHERD_` prefix only"] : []),
     ...(others.length > 0 ? [`also ${others.map((name) => `\`${name}\``).join(", ")}`] : []),
   ];
   const values = flag === null && value !== null ? `\`${cell(value)}\`: ` : "";
@@ -98,10 +123,10 @@ function settingLine(option: OptionRow): string {
 }
 
 const METRICS = {
-  node: "This server, its drives and its background work.",
-  cluster: "All of `node`, and capacity, contents and health of the whole store.",
-  bucket: "Requests and contents of each bucket.",
-  resource: "Memory and load of the machine.",
+  node: "These metrics describe the node that you scrape, including its drives and background work.",
+  cluster: "This endpoint serves all `node` metrics, and adds the capacity, usage and health of the whole store.",
+  bucket: "These metrics describe the requests and usage of each bucket.",
+  resource: "These metrics describe the memory and load of the machine.",
 } as const;
 
 async function metricsPage(): Promise<string> {
@@ -116,15 +141,21 @@ async function metricsPage(): Promise<string> {
       ([, name = "", help = "", type]) => (shown.has(name) ? [] : [`| \`${name}\` | ${type} | ${cell(help)} |`]),
     );
     for (const [, name = ""] of text.matchAll(/^# HELP (\S+)/gm)) shown.add(name);
-    sections.push(`## ${kind}`, "", about, "", "| name | type | |", "|---|---|---|", ...rows.sort(), "");
+    sections.push(`## ${kind}`, "", about, "", "| name | type | description |", "|---|---|---|", ...rows.sort(), "");
   }
   return [
     "# Metrics",
     "",
     MADE,
     "",
-    "Each section below is served at `/minio/v2/metrics/SECTION`. See [monitoring](../operate/monitoring.md#prometheus).",
-    "Names that begin with `minio_` match MinIO's, so that its dashboards work. Every metric has the label `server`.",
+    "This page lists sherd's Prometheus metrics. To set up scraping, alerts and a dashboard, see",
+    "[Monitoring](../operate/monitoring.md#prometheus).",
+    "",
+    "Each section corresponds to one endpoint on the S3 port. For example, you scrape the `cluster` metrics from",
+    "`/minio/v2/metrics/cluster`. Every metric has a `server` label, which names the reporting node.",
+    "",
+    "Metrics that begin with `minio_` have the same names as in MinIO, so you can keep your MinIO dashboards. Metrics",
+    "that begin with `sherd_` exist only in sherd.",
     "",
     ...sections,
   ].join("\n");

@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { type Command, parseCommandLine } from "#app/cli/command-line.ts";
 import { COMMANDS, CONNECTION_FLAGS, type CommandRow } from "#app/cli/commands.ts";
 import { GROUPS } from "#app/cli/help-text.ts";
+import { OPTION_GROUPS } from "#app/config/option-groups.ts";
 import { OPTION_ROWS, type ServerOptions } from "#app/config/options.ts";
 import { editDistance, nearestName } from "#base/core/formats/nearest-name.ts";
 
@@ -444,6 +445,15 @@ describe("help", () => {
     expect(text.split("\n").filter((line) => line.length > 100)).toEqual([]);
   });
 
+  test("of the settings lists each setting under one subject, and the internal settings last", () => {
+    const grouped = OPTION_GROUPS.flatMap(({ options }) => options);
+    expect(grouped.toSorted()).toEqual(OPTION_ROWS.map(([name]) => name).sort());
+
+    const [, internal] = helpOf("help", "settings").split("\nInternal settings:\n");
+    expect(internal).toContain("SHERD_APPLY_AFTER");
+    expect(internal).not.toMatch(/^\S/m);
+  });
+
   test("of each command has its usage, its own flags and what its exit codes mean", () => {
     for (const [name, { failure, flags, remote }] of Object.entries<CommandRow>(COMMANDS)) {
       const text = helpOf(...name.split(" "), "--help");
@@ -479,11 +489,11 @@ test("no flag of a command is a variable, and no command runs as if it were one"
 
   for (const variable of variables) {
     for (const line of ["pool drain one 1", "import old new", "heal ./d1", "quarantine ./d1"]) {
-      expect(refusal(line.split(" "), { [variable]: "on" })).toStartWith(`${variable} is no setting`);
+      expect(refusal(line.split(" "), { [variable]: "on" })).toStartWith(`${variable} is not a setting`);
     }
   }
   expect(parseCommandLine(["quarantine", "./d1"], { MINIO_DROP: "id" })).toHaveProperty("flags", new Map());
-  expect(refusal(["heal", "--dry-run=yes", "./d1"])).toBe("--dry-run is true or false");
+  expect(refusal(["heal", "--dry-run=yes", "./d1"])).toBe("--dry-run must be true or false");
 });
 
 describe("the nearest name", () => {
