@@ -32,7 +32,9 @@ describe("docs/operate/troubleshooting.md", () => {
   const [, afterStart = ""] = page.split("## Warnings and errors");
   const [needed = "", calm = ""] = afterStart.split("## Informational messages");
   const named = (part: string): string[] =>
-    [...part.matchAll(/^\| (`.*?`) \|/gm)].flatMap(([, cell = ""]) => cell.split(/`(?:, `)?/).filter(Boolean)).sort();
+    [...part.matchAll(/^- \*\*(`.*?`)\*\*/gm)]
+      .flatMap(([, cell = ""]) => cell.split(/`(?:, `)?/).filter(Boolean))
+      .sort();
   const events = [...logEventsOf(sources)];
 
   test("says what to do about every warning and every error of the log", () => {
@@ -63,6 +65,15 @@ test("messages that tables of the pages explain are in the sources", () => {
           for (const part of message.split("…").map((word) => word.trim()))
             if (part.length > 3 && !spoken.includes(part)) missing.push(`${path}: ${part}`);
   expect(missing).toEqual([]);
+});
+
+test("the startup errors in docs/operate/troubleshooting.md are in the sources", () => {
+  const page = readFileSync(join(ROOT, "docs/operate/troubleshooting.md"), "utf8");
+  const section = page.slice(page.indexOf("## The server does not start"), page.indexOf("## Warnings and errors"));
+  const parts = [...section.matchAll(/^- \*\*`(.*?)`\*\*/gm)].flatMap(([, names = ""]) => names.split(/`, `|…/));
+
+  expect(parts.length).toBeGreaterThan(10);
+  expect(parts.filter((part) => !spoken.includes(part.trim()))).toEqual([]);
 });
 
 test("commands and settings that the pages name exist", () => {
