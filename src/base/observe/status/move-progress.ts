@@ -48,6 +48,6 @@ export function uploadExpiryText(expireMs: number): string {
   return `the last upload expires at ${time} if it stays idle; SHERD_API_STALE_UPLOADS_EXPIRY shortens this wait`;
 }
 
-export function numberText(value: number): string {
+function numberText(value: number): string {
   return value.toLocaleString("en-US");
 }

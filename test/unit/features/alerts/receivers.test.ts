@@ -102,7 +102,7 @@ test("a webhook gets a text for people and fields for programs", async () => {
     ...ALERT,
     text: `[DEGRADED] sherd at paris: A drive is gone.
 - Drive /d3 is offline. Replace it.
-The state before was HEALTHY. Seen by n1:9000 at 2027-03-03 10:00:00 UTC.`,
+The previous state was HEALTHY. Seen by n1:9000 at 2027-03-03 10:00:00 UTC.`,
   });
 
   hook.isUp = false;
