@@ -18,9 +18,7 @@ const sources = filesOf("src/**/*.ts");
 const pages = [...filesOf("*.md"), ...filesOf("docs/**/*.md")];
 /** Pages for those who run sherd, not for those who change it. */
 const forUsers = pages.filter(({ path }) =>
-  /^README|^docs\/(?:run|operations)\/|^docs\/(?:first-steps|import|second-site|migrate|compat|durab|encr|ident|secur)/.test(
-    path,
-  ),
+  /^README|^docs\/(?!internals\/|reference\/(?:settings|commands))/.test(path),
 );
 
 test.each([...(await referencePages())])("%s is what `make reference` makes from the sources", (path, text) => {
