@@ -150,6 +150,8 @@ function drivesOfSet(set: ErasureSet, spaces: Spaces): Drive[] {
   });
 }
 
+/** The number by which the admin API names an erasure-coded backend. */
+const ERASURE_BACKEND = 2;
 const NO_LISTING = "Too few drives are online to list the buckets.";
 
 interface Usage {
@@ -277,7 +279,7 @@ export async function storageInfo(call: AdminCall): Promise<AdminReply> {
   return jsonReply({
     Disks: drives,
     Backend: {
-      Type: 2,
+      Type: ERASURE_BACKEND,
       GatewayOnline: false,
       OnlineDisks: count("ok"),
       OfflineDisks: count("offline"),
@@ -381,7 +383,13 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply<"GET acco
 
   return jsonReply({
     AccountName: call.ownUser,
-    Server: { Type: 2, GatewayOnline: false, OnlineDisks: null, OfflineDisks: null, ...backendInfo(context) },
+    Server: {
+      Type: ERASURE_BACKEND,
+      GatewayOnline: false,
+      OnlineDisks: null,
+      OfflineDisks: null,
+      ...backendInfo(context),
+    },
     Policy: effectivePolicy(call),
     Buckets: buckets.length === 0 ? null : buckets,
     HasMasterKey: isExtended ? context.node.objects.transforms.kms !== null : undefined,

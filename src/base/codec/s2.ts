@@ -10,7 +10,13 @@ export const S2_BLOCK_BYTES_MAX = 4 * 1024 * 1024;
 export const S2_CHUNK_BYTES_MAX = 8 + S2_BLOCK_BYTES_MAX + S2_BLOCK_BYTES_MAX / 6 + 64;
 export const S2_STREAM_START = Uint8Array.from([0xff, 6, 0, 0, ...Buffer.from("S2sTwO")]);
 const SNAPPY_START = Uint8Array.from([0xff, 6, 0, 0, ...Buffer.from("sNaPpY")]);
+// The types of chunk.
+const COMPRESSED = 0;
+const UNCOMPRESSED = 1;
+const FIRST_SKIPPABLE = 0x80;
+const STREAM_IDENTIFIER = 0xff;
 const PADDING = 0xfe;
+
 const CRC_BYTES = 4;
 /** Encrypted streams are padded to a multiple of this, so that their size reveals less. */
 export const PADDED_TO = 256;
@@ -33,18 +39,18 @@ export function chunkBytes(header: Uint8Array): number {
 /** Parses a chunk. Returns null if it is not valid. */
 export function parseChunk(chunk: Uint8Array): S2Chunk | null {
   const type = chunk[0] as number;
-  if (type === 0xff) {
+  if (type === STREAM_IDENTIFIER) {
     const isStart = [S2_STREAM_START, SNAPPY_START].some((start) => Buffer.compare(start, chunk) === 0);
     return isStart ? { kind: "skip" } : null;
   }
-  if (type >= 0x80) return { kind: "skip" };
-  if (type > 1 || chunk.length < 4 + CRC_BYTES) return null;
+  if (type >= FIRST_SKIPPABLE) return { kind: "skip" };
+  if (type > UNCOMPRESSED || chunk.length < 4 + CRC_BYTES) return null;
 
   const crc = new DataView(chunk.buffer, chunk.byteOffset, chunk.length).getUint32(4, true);
   const body = chunk.subarray(4 + CRC_BYTES);
-  const plainBytes = type === 1 ? body.length : plainSizeOf(body);
+  const plainBytes = type === UNCOMPRESSED ? body.length : plainSizeOf(body);
   if (plainBytes === null || plainBytes > S2_BLOCK_BYTES_MAX) return null;
-  return { kind: "block", isCompressed: type === 0, plainBytes, crc, body };
+  return { kind: "block", isCompressed: type === COMPRESSED, plainBytes, crc, body };
 }
 
 /** Reads the length at the beginning of a compressed block. */

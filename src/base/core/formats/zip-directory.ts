@@ -28,6 +28,7 @@ const FULL_32 = 0xffff_ffff;
 const UNIX = 3;
 const MACOS = 19;
 const FILE_TYPE = 0o170000;
+const UNSPECIFIED = 0;
 const REGULAR = 0o100000;
 
 /** The location of the central directory. Offsets are from the archive's first byte. */
@@ -195,8 +196,8 @@ export class DirectoryParser {
 
 function isFile(name: Uint8Array, system: number, attributes: number): boolean {
   if (name.length === 0 || name.at(-1) === 0x2f) return false;
-  const type = system === UNIX || system === MACOS ? (attributes >>> 16) & FILE_TYPE : 0;
-  return type === 0 || type === REGULAR;
+  const type = system === UNIX || system === MACOS ? (attributes >>> 16) & FILE_TYPE : UNSPECIFIED;
+  return type === UNSPECIFIED || type === REGULAR;
 }
 
 interface Numbers {

@@ -10,6 +10,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import { isUuidText } from "#store/storage/xl-meta/uuid.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { Pools } from "../pools/pools.ts";
 import { countShards, requireSpareShards } from "../pools/spare-shards.ts";
@@ -279,7 +280,8 @@ function shownCopies(located: LocatedKey, source: ErasureSet): ReadonlyMap<strin
 async function isLostCopy(copy: PlacedVersion, source: PlacedVersion): Promise<boolean> {
   const body = bodyOf(copy);
   const original = bodyOf(source);
-  if (body.type !== 1 || original.type !== 1 || body.modTime !== original.modTime) return false;
+  if (body.type !== VERSION_TYPE.object || original.type !== VERSION_TYPE.object || body.modTime !== original.modTime)
+    return false;
   if (bytesToCopy(copy) === null || bytesToCopy(source) === null) return false;
   if (!isUuidText(original.dataDir) || !isCodingOf(body.dataDir, original.dataDir)) return false;
 

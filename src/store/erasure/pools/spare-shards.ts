@@ -4,6 +4,7 @@
  */
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { DriveError, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import type { UploadHost } from "../layout/pool-layout.ts";
 import { findVersion, type LocatedKey, type PlacedVersion, storedIn } from "../read/locate.ts";
 import { dataState, healKey } from "../repair/heal-version.ts";
@@ -33,7 +34,8 @@ export async function countShards(version: PlacedVersion): Promise<ShardCount> {
   const found = states.filter((state) => state === "ok").length;
 
   const body = bodyOf(version);
-  const needed = body.type === 2 || body.sizeBytes === 0 ? readQuorum(set.size) : body.dataShards;
+  const needed =
+    body.type === VERSION_TYPE.deleteMarker || body.sizeBytes === 0 ? readQuorum(set.size) : body.dataShards;
   const parity = Math.min(classParityOf(set, reading.key, body), set.size - needed);
   return { found, needed, wanted: ackWanted(set, needed, parity, countAvailable(set)) };
 }

@@ -9,6 +9,7 @@ import type { KeyState, Stamp } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
 import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { isReadable, versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
@@ -60,7 +61,7 @@ export function doubtCopies(doubt: KeyState, drives: number, defaultData: number
 
 function needsShards(version: XlVersion): boolean {
   const body = decodedVersion(version);
-  return body.type !== 2 && body.sizeBytes > 0 && hasLocalData(version.header, body);
+  return body.type !== VERSION_TYPE.deleteMarker && body.sizeBytes > 0 && hasLocalData(version.header, body);
 }
 
 /** The ids of all versions that the operation dropped, also if it is a heal that put others. */

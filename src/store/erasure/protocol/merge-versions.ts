@@ -1,6 +1,7 @@
 /** mergeVersions: which versions of a key count, from what its drives hold (docs/internals/protocol.md, R2). Pure. */
 import type { Stamp } from "#store/storage/drive/drive.ts";
 import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import type { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { compareHeaders, isSameHeader, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
@@ -174,7 +175,7 @@ function isLeftByLoss(
 /** A version without shards would be readable from one copy, so a leftover of it must never be taken for lost. */
 function hasShards(version: XlVersion): boolean {
   const body = decodedVersion(version);
-  return body.type === 1 && body.sizeBytes > 0;
+  return body.type === VERSION_TYPE.object && body.sizeBytes > 0;
 }
 
 function mayHaveLost({ isBehind, isIntact, isRebuilding }: View): boolean {

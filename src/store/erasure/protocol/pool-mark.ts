@@ -5,6 +5,7 @@
  */
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { nameOf } from "#store/storage/drive/drive.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import type { CommitPlan } from "./commit-plan.ts";
 import type { MergedVersion } from "./merge-versions.ts";
@@ -38,7 +39,7 @@ export function mayHaveMark(bytes: Uint8Array): boolean {
 function eraOf(version: XlVersion | undefined): number {
   if (version === undefined || !mayHaveMark(version.body)) return NO_MARK;
   const body = decodedVersion(version);
-  return body.type === 3 ? NO_MARK : eraIn(body.metaSys);
+  return body.type === VERSION_TYPE.legacy ? NO_MARK : eraIn(body.metaSys);
 }
 
 /** A committed version with a mark of this era or a later one. `except`: the id of a version that does not count. */

@@ -18,6 +18,7 @@ import {
 } from "#store/storage/drive/drive.ts";
 import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
 import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { readMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { decodeVersion, encodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
@@ -158,7 +159,8 @@ async function changeFor(set: ErasureSet, resolving: Resolving, position: number
   const body = decodeVersion(version.body);
   const isPatch = versionIn(doubt.prev?.meta ?? null, versionId)?.header.writeStamp === writeStamp;
   if (isPatch) return derivedPatch(doubt, targetMeta);
-  if (body.type !== 1) return { kind: "put", body: version.body, versionId, dataDir: "", data: { kind: "none" } };
+  if (body.type !== VERSION_TYPE.object)
+    return { kind: "put", body: version.body, versionId, dataDir: "", data: { kind: "none" } };
 
   const shard = (body.distribution[position] ?? 1) - 1;
   const { dataDir } = body;

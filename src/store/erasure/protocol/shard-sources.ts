@@ -3,6 +3,7 @@
 import { present } from "#base/core/assert.ts";
 import { encodedKey } from "#base/core/formats/msgpack.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import type { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import type { AnyVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
@@ -26,7 +27,7 @@ export function shardSources(reading: KeyReading, merged: MergedVersion): ShardS
   }
 
   const first = decodedVersion(sample);
-  if (first.type === 2) throw new QuorumError("ReadQuorum", "a delete marker has no data");
+  if (first.type === VERSION_TYPE.deleteMarker) throw new QuorumError("ReadQuorum", "a delete marker has no data");
 
   const total = first.dataShards + first.parityShards;
   const places = new Array<ShardLocation | null>(total).fill(null);
@@ -74,7 +75,7 @@ const SHARDS_MAX = 16;
 
 /** A version as one drive has it, with the number of that drive's shard. */
 interface Copy {
-  readonly version: Exclude<AnyVersion, { type: 2 }>;
+  readonly version: Exclude<AnyVersion, { type: typeof VERSION_TYPE.deleteMarker }>;
   readonly erasureIndex: number;
 }
 
@@ -84,13 +85,13 @@ interface Copy {
  */
 function copyLike(found: XlVersion, other: XlVersion): Copy | null {
   const known = decodedVersion(other);
-  if (found !== other && known.type === 1 && found.body.length === other.body.length) {
+  if (found !== other && known.type === VERSION_TYPE.object && found.body.length === other.body.length) {
     const index = indexOfCopy(found.body, other.body, known.erasureIndex);
     if (index > 0) return { version: known, erasureIndex: index };
   }
 
   const version = decodedVersion(found);
-  return version.type === 2 ? null : { version, erasureIndex: version.erasureIndex };
+  return version.type === VERSION_TYPE.deleteMarker ? null : { version, erasureIndex: version.erasureIndex };
 }
 
 /**
@@ -110,7 +111,7 @@ function indexOfCopy(body: Uint8Array, other: Uint8Array, otherIndex: number): n
 
 export function storedParts(body: AnyVersion): StoredPart[] {
   const parts: StoredPart[] = [];
-  if (body.type === 1) {
+  if (body.type === VERSION_TYPE.object) {
     for (let i = 0; i < body.partNumbers.length; i++) {
       const sizeBytes = body.partSizes[i] ?? 0;
       const actualBytes = body.partActualSizes[i] ?? sizeBytes;
@@ -121,7 +122,7 @@ export function storedParts(body: AnyVersion): StoredPart[] {
         index: body.partIndices?.[i] ?? null,
       });
     }
-  } else if (body.type === 3) {
+  } else if (body.type === VERSION_TYPE.legacy) {
     for (const { number, sizeBytes, actualBytes } of body.parts) parts.push({ number, sizeBytes, actualBytes });
   }
   return parts;

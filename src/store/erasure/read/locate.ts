@@ -14,6 +14,7 @@ import { metaSysOf, metaUsrOf } from "#store/storage/xl-meta/version-metadata.ts
 import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
 import { isHidden, isPurged } from "#store/storage/xl-meta/version-state.ts";
 import { summarize, type VersionSummary } from "#store/storage/xl-meta/version-summary.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { decodedVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { compareHeaders, sameId, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { AnyVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
@@ -310,7 +311,7 @@ export function storedVersion(reading: KeyReading, merged: MergedVersion, place:
 
 /** Makes a StoredVersion of a decoded header and body. */
 export function asStored(header: XlHeader, body: AnyVersion, place: VersionRank): StoredVersion {
-  const hasData = body.type !== 2;
+  const hasData = body.type !== VERSION_TYPE.deleteMarker;
   return {
     versionId: header.versionId,
     modTimeNs: header.modTime,
@@ -326,7 +327,7 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionRank)
     dataDir: hasData ? body.dataDir : "",
     dataShards: hasData ? body.dataShards : 0,
     parityShards: hasData ? body.parityShards : 0,
-    isInline: body.type === 1 && header.isInline,
+    isInline: body.type === VERSION_TYPE.object && header.isInline,
   };
 }
 

@@ -6,6 +6,7 @@ import { HASH_BYTES } from "#base/codec/bitrot.ts";
 import type { Codec } from "#base/codec/native.ts";
 import { FormatError } from "#base/core/format-error.ts";
 import { decodeKey } from "#store/storage/drive/key-path.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { type ObjectVersion, WRITER_RELEASE } from "#store/storage/xl-meta/xl-meta-version.ts";
@@ -27,7 +28,7 @@ export function peekVersion(
   const meta = XlMeta.decode(bytes);
   const latest = meta.latest();
   const version = latest === undefined ? undefined : decodedVersion(latest);
-  if (latest === undefined || version?.type !== 1) return null;
+  if (latest === undefined || version?.type !== VERSION_TYPE.object) return null;
   return { version, inline: meta.inlineData(latest.header.versionId) ?? null };
 }
 

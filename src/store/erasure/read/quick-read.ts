@@ -21,6 +21,7 @@ import {
 } from "#store/storage/drive/drive.ts";
 import type { Copied } from "#store/storage/local/meta-copier.ts";
 import { isPurged } from "#store/storage/xl-meta/version-state.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { readHeader, VERSION_FLAG, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import {
   type AnyVersion,
@@ -177,7 +178,8 @@ function compared(query: Query, allowsFiles: boolean): QuickVersion | null {
   const { header, body } = found;
   if (versionId !== undefined && header.versionId !== versionId) return null;
 
-  if (!withContent || body.type !== 1) return { version: asStored(header, body, SOLE), data: NO_DATA };
+  if (!withContent || body.type !== VERSION_TYPE.object)
+    return { version: asStored(header, body, SOLE), data: NO_DATA };
   const content = contentOf(header, body, metaComparer);
   if (content === null && !allowsFiles) return null;
   const data = content === null ? filesOf(query, header, body) : new DataInMemory(content);
@@ -241,8 +243,8 @@ function decoded({ header, body, lent }: MetaComparer): Decoded | null {
 /** True if `quorumSize` copies prove the version, and clients may see it. */
 function isUsual({ header, body }: Decoded, quorumSize: number, metaComparer: MetaComparer): boolean {
   if (header.isFreeVersion || header.type !== body.type || isPurged(body)) return false;
-  if (body.type === 2) return true;
-  if (body.type !== 1 || !isReadable(body)) return false;
+  if (body.type === VERSION_TYPE.deleteMarker) return true;
+  if (body.type !== VERSION_TYPE.object || !isReadable(body)) return false;
   if (body.dataShards !== header.ecM || body.dataShards > quorumSize) return false;
   return quorumSize === 1 || metaComparer.shardNumber(0) === body.erasureIndex;
 }

@@ -5,6 +5,7 @@
 import { present } from "#base/core/assert.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { DriveError, type ObjectPath } from "#store/storage/drive/drive.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
@@ -52,7 +53,7 @@ function placeIn(set: ErasureSet, { key, merged, metas }: KeyReading): UploadLoc
   if (version === undefined) return null;
   const held = metas[version.holders[0] ?? -1]?.find(version.header.versionId);
   const body = decodeVersion(present(held, "the upload's version").body);
-  if (body.type !== 1) return null;
+  if (body.type !== VERSION_TYPE.object) return null;
 
   const { dataDir, dataShards: k, parityShards: parity, distribution: dist } = body;
   return { set, path: key.path, dataDir, k, parity, dist };

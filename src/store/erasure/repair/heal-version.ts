@@ -20,6 +20,7 @@ import { later } from "#store/storage/drive/key-memory.ts";
 import { isUploadKey } from "#store/storage/drive/paths.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { isReadable, readMeta, XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { isSameHeader, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
@@ -221,7 +222,8 @@ async function lacksOnlyMetadata(
   const copy = versionOn(reading, version, position);
   const own = decodedVersion(copy);
   const body = bodyOn(reading, version, holders[0] as number);
-  if (own.type !== 1 || body.type !== 1 || own.dataDir !== body.dataDir) return false;
+  if (own.type !== VERSION_TYPE.object || body.type !== VERSION_TYPE.object || own.dataDir !== body.dataDir)
+    return false;
 
   const hasSameData =
     copy.header.flags === header.flags && hasLocalData(copy.header, own) && hasLocalData(header, body);
@@ -235,7 +237,12 @@ async function lacksOnlyMetadata(
  */
 function groupsOf(targets: readonly Target[]): (readonly Target[])[] {
   const hasCopy = ({ lacking, withData, position }: Target): boolean =>
-    lacking.some((version) => version.header.type !== 2 && version.copies.includes(position) && !withData.has(version));
+    lacking.some(
+      (version) =>
+        version.header.type !== VERSION_TYPE.deleteMarker &&
+        version.copies.includes(position) &&
+        !withData.has(version),
+    );
   const groups = [...targets.filter(hasCopy).map((target) => [target]), targets.filter((target) => !hasCopy(target))];
   return groups.filter((group) => group.length > 0);
 }
@@ -288,7 +295,7 @@ export async function dataState(
   at: { position: number; how: HealOptions },
 ): Promise<"ok" | "missing" | "corrupt"> {
   const body = layoutOn(reading, version, at.position);
-  if (body.type === 2 || body.sizeBytes === 0 || !hasShards(version.header, body)) return "ok";
+  if (body.type === VERSION_TYPE.deleteMarker || body.sizeBytes === 0 || !hasShards(version.header, body)) return "ok";
 
   const inline = reading.metas[at.position]?.inlineData(version.header.versionId);
   const file = { ...reading.key, dataDir: body.dataDir };
@@ -311,16 +318,16 @@ export async function dataState(
 
 /** True if the drives should have shards that can be checked and rebuilt. */
 function hasShards(header: XlHeader, body: StoredBody): boolean {
-  return body.type === 3 ? hasFramedShards(body) : hasLocalData(header, body);
+  return body.type === VERSION_TYPE.legacy ? hasFramedShards(body) : hasLocalData(header, body);
 }
 
 /** The body as the drive is to have it. With another drive's shard number, readers would join the wrong shards. */
 function bodyFor({ position, meta }: Staging, body: StoredBody): Uint8Array {
   const erasureIndex = body.distribution[position] ?? 1;
-  const copy = body.type === 3 ? meta.find(body.versionId) : undefined;
+  const copy = body.type === VERSION_TYPE.legacy ? meta.find(body.versionId) : undefined;
   const own = copy === undefined ? null : decodeVersion(copy.body);
   // In the oldest format, each drive has the hashes of its own files.
-  const hashes = own?.type === 3 && own.modTime === body.modTime ? { checksums: own.checksums } : {};
+  const hashes = own?.type === VERSION_TYPE.legacy && own.modTime === body.modTime ? { checksums: own.checksums } : {};
   return encodeVersion({ ...body, ...hashes, erasureIndex });
 }
 
@@ -377,7 +384,7 @@ function layoutOn(
   return decodedVersion(isShared ? first : own);
 }
 
-type StoredBody = Exclude<AnyVersion, { type: 2 }>;
+type StoredBody = Exclude<AnyVersion, { type: typeof VERSION_TYPE.deleteMarker }>;
 
 /** The data staged for a drive. */
 interface Staging extends Target {
@@ -483,7 +490,7 @@ async function stageOrMarkLost(heal: Heal, version: MergedVersion, to: readonly 
   }
 
   const body = bodyOn(heal.reading, version, version.holders[0] as number);
-  if (body.type === 2) return;
+  if (body.type === VERSION_TYPE.deleteMarker) return;
   for (const staging of to) {
     const { meta, position } = staging;
     const own = version.copies.includes(position) ? meta.inlineData(version.header.versionId) : undefined;
@@ -494,7 +501,7 @@ async function stageOrMarkLost(heal: Heal, version: MergedVersion, to: readonly 
 async function stageVersion({ set, reading }: Heal, version: MergedVersion, to: readonly Staging[]): Promise<void> {
   const [{ position, op }] = to as readonly [Staging];
   const body = bodyOn(reading, version, version.holders.find((holder) => holder !== position) ?? position);
-  if (body.type === 2) {
+  if (body.type === VERSION_TYPE.deleteMarker) {
     for (const { meta } of to) meta.putBody(encodeVersion(body), undefined, version.header);
     return;
   }

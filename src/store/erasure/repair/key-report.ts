@@ -9,6 +9,7 @@ import type { DriveCopy, KeyReport, SetReport, VersionReport } from "#base/obser
 import type { DriveOutcome, KeyState, ObjectPath } from "#store/storage/drive/drive.ts";
 import { storedAs } from "#store/storage/drive/key-path.ts";
 import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { type FoundMeta, readMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
@@ -81,7 +82,7 @@ async function reportVersion(found: Found, version: XlVersion): Promise<VersionR
   const isUndecided = found.verdict?.merged.undecided.some((one) => versionName(one) === name) ?? true;
 
   const body = decodeVersion(version.body);
-  const object = body.type === 1 ? body : null;
+  const object = body.type === VERSION_TYPE.object ? body : null;
   const isInline = found.metas.some(
     (meta) => typeof meta !== "string" && meta.inlineData(header.versionId) !== undefined,
   );
@@ -92,7 +93,7 @@ async function reportVersion(found: Found, version: XlVersion): Promise<VersionR
   return {
     versionId: header.versionId,
     modTime: formatRfc3339(header.modTime),
-    kind: header.type === 2 ? "delete-marker" : "object",
+    kind: header.type === VERSION_TYPE.deleteMarker ? "delete-marker" : "object",
     verdict: agreed === undefined ? unagreed : "committed",
     sizeBytes: object?.sizeBytes ?? 0,
     dataShards: object?.dataShards ?? 0,
@@ -116,7 +117,7 @@ async function copyOn(found: Found, position: number, name: string, header: XlVe
   const body = decodeVersion(own.body);
   const metas = found.metas.map((one) => (typeof one === "string" ? null : one));
   const data = await dataState(set, { key, metas }, own, { position, how });
-  const shard = body.type === 1 ? body.erasureIndex : null;
+  const shard = body.type === VERSION_TYPE.object ? body.erasureIndex : null;
   if (data !== "ok") return { state: `${data}-shard`, shard };
   return { state: own.header.signature === header.signature ? "ok" : "outdated", shard };
 }

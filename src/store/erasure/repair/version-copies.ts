@@ -1,6 +1,7 @@
 /** versionCopies: the state of each version of a key on each drive of a set, for an operator. It changes nothing. */
 
 import type { ObjectPath } from "#store/storage/drive/drive.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
@@ -42,7 +43,12 @@ export async function versionCopies(set: ErasureSet, key: ObjectPath, how: HealO
 
     const body = decodeVersion(held.body);
     const dataShards = versionQuorum(header, set.size, set.dataShards);
-    found.push({ versionId: header.versionId, dataShards, sizeBytes: body.type === 1 ? body.sizeBytes : 0, states });
+    found.push({
+      versionId: header.versionId,
+      dataShards,
+      sizeBytes: body.type === VERSION_TYPE.object ? body.sizeBytes : 0,
+      states,
+    });
   }
   return found;
 }

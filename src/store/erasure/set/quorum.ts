@@ -3,6 +3,8 @@
  * An object write needs W = k drives, or k + 1 if k = m. Every other change needs a majority at least. Any two
  * writes therefore share a drive, and any k responses contain a copy of every committed write.
  */
+
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 
 export function writeQuorum(k: number, m: number): number {
@@ -35,7 +37,7 @@ export function spareMajorityOf(drives: number): number {
 
 /** Drives that must hold a version so that it can be read: k for an object, the read quorum for a delete marker. */
 export function versionQuorum(header: Pick<XlHeader, "type" | "ecM">, drives: number, defaultData: number): number {
-  if (header.type === 2) return readQuorum(drives);
+  if (header.type === VERSION_TYPE.deleteMarker) return readQuorum(drives);
   return header.ecM > 0 ? header.ecM : defaultData;
 }
 
@@ -49,7 +51,7 @@ export function holdersMin(drives: number): number {
 
 /** Drives that must have accepted a version before its write was acknowledged. */
 export function ackQuorum(header: Pick<XlHeader, "type" | "ecM" | "ecN">, drives: number, defaultData: number): number {
-  if (header.type === 2) return majorityOf(drives);
+  if (header.type === VERSION_TYPE.deleteMarker) return majorityOf(drives);
   const k = header.ecM > 0 ? header.ecM : defaultData;
   return writeQuorum(k, drives - k);
 }

@@ -24,6 +24,7 @@ import {
   uploadPath,
 } from "#store/storage/drive/paths.ts";
 import { encodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { INLINE_DATA_KEY } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, type ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import type { PoolsOptions, UploadHost } from "../layout/pool-layout.ts";
@@ -467,7 +468,7 @@ function stateOf(found: PlacedVersion, upload: Named & { uploadId: string; path:
   const holder = present(found.merged.holders[0], "a holder");
   const stored = present(found.reading.metas[holder]?.find(version.versionId), "the upload's version");
   const body = decodeVersion(stored.body);
-  if (body.type !== 1) return null;
+  if (body.type !== VERSION_TYPE.object) return null;
 
   const metaSys = new Map(
     [...version.metaSys].filter(([name]) => name !== BUCKET_KEY && name !== KEY_KEY && name !== INLINE_DATA_KEY),

@@ -10,6 +10,7 @@ import type { Change, DataSource, ObjectPath, Stamp } from "#store/storage/drive
 import { later } from "#store/storage/drive/key-memory.ts";
 import { PutTemplate } from "#store/storage/drive/put-template.ts";
 import { stampEntry } from "#store/storage/xl-meta/version-stamp.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { headerOf, INLINE_DATA_KEY, WRITE_STAMP_KEY, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { encodeDeleteMarker, type ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import type { CommitPlan } from "../protocol/commit-plan.ts";
@@ -312,7 +313,7 @@ export function putChanges(version: NewVersion, dataFor: (position: number) => D
 function objectVersion(version: NewVersion, stamp: Stamp): ObjectVersion {
   const { modTime, metaSys } = timed(version, stamp);
   return {
-    type: 1,
+    type: VERSION_TYPE.object,
     versionId: version.versionId,
     dataDir: version.dataDir,
     dataShards: version.k,
@@ -370,7 +371,7 @@ function withInlineFlag(metaSys: Put["metaSys"], isInline: boolean): Put["metaSy
 function deleteMarkerChanges(change: Marker, drives: number): ChangesAt {
   const { versionId } = change;
   return (stamp) => {
-    const marker = { type: 2 as const, versionId, ...timed(change, stamp) };
+    const marker = { type: VERSION_TYPE.deleteMarker, versionId, ...timed(change, stamp) };
     const body = encodeDeleteMarker(marker);
     const put = {
       kind: "put",

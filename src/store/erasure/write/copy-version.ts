@@ -13,6 +13,7 @@ import { dataDirectoryName } from "#store/storage/drive/key-path.ts";
 import { isUuidText, NULL_VERSION_ID } from "#store/storage/xl-meta/uuid.ts";
 import { metaSysOf, metaUsrOf } from "#store/storage/xl-meta/version-metadata.ts";
 import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { decodedVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { INLINE_DATA_KEY, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { AnyVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
@@ -50,7 +51,7 @@ export function bodyOf({ reading, merged }: PlacedVersion): AnyVersion {
 /** The stored bytes that a copy needs; null = it is metadata only: a delete marker, or a tiered or purged version. */
 export function bytesToCopy(source: PlacedVersion): number | null {
   const body = bodyOf(source);
-  return body.type !== 2 && hasLocalData(source.merged.header, body) ? body.sizeBytes : null;
+  return body.type !== VERSION_TYPE.deleteMarker && hasLocalData(source.merged.header, body) ? body.sizeBytes : null;
 }
 
 /** The parity that the version's storage class has in this set. */
@@ -100,7 +101,7 @@ function staysInline(
 
 /** A repeated CompleteMultipartUpload finds its version by the beginning of this name. */
 function dataDirOfCopy(body: AnyVersion, { resources: { rng } }: ErasureSet): string {
-  const isNamed = body.type === 1 && isUuidText(body.dataDir);
+  const isNamed = body.type === VERSION_TYPE.object && isUuidText(body.dataDir);
   return isNamed ? nextDataDir(body.dataDir, rng.uuid()) : dataDirectoryName(rng.uuid());
 }
 
@@ -159,7 +160,7 @@ export async function commitMetadataCopy(
   const { versionId, modTime: modTimeNs } = source.merged.header;
   const { metaSys, metaUsr } = metadataOf(body, edited);
 
-  if (body.type === 2) {
+  if (body.type === VERSION_TYPE.deleteMarker) {
     await putDeleteMarker(at, target, { kind: "delete-marker", versionId, modTimeNs, metaSys });
     return;
   }
@@ -201,7 +202,7 @@ function metadataOf(body: AnyVersion, edited?: Metadata): Metadata {
 
 /** The fields that only MinIO writes, which every new coding of the version keeps. */
 export function keptOf(body: AnyVersion): NewVersion["kept"] {
-  if (body.type !== 1) return undefined;
+  if (body.type !== VERSION_TYPE.object) return undefined;
   const { partEtags, partIndices, writerRelease = null, unknownKeys } = body;
   return { partEtags, partIndices, writerRelease, ...(unknownKeys === undefined ? {} : { unknownKeys }) };
 }

@@ -14,6 +14,7 @@ import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
 import { DriveError, type ShardFile } from "#store/storage/drive/drive.ts";
 import { dataDirectoryName } from "#store/storage/drive/key-path.ts";
 import { stagedFolder } from "#store/storage/drive/paths.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import type { ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { shardSources, storedParts } from "../protocol/shard-sources.ts";
 import type { PlacedVersion } from "../read/locate.ts";
@@ -40,7 +41,8 @@ interface Linking {
 export async function stageLinks(source: PlacedVersion, request: LinkRequest): Promise<StagedShards | null> {
   const { set, reading } = source;
   const body = bodyOf(source);
-  if (body.type !== 1 || body.blockSizeBytes !== BLOCK_BYTES || bytesToCopy(source) === null) return null;
+  if (body.type !== VERSION_TYPE.object || body.blockSizeBytes !== BLOCK_BYTES || bytesToCopy(source) === null)
+    return null;
 
   const { version } = request;
   const isReplaced = source.merged.header.writeStamp !== version.writeStamp || body.dataDir !== version.dataDir;

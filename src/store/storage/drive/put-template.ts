@@ -5,6 +5,7 @@
  */
 import { assert } from "#base/core/assert.ts";
 import { MsgpackWriter } from "#base/core/formats/msgpack.ts";
+import { VERSION_TYPE } from "../xl-meta/version-type.ts";
 import { XlMeta } from "../xl-meta/xl-meta.ts";
 import {
   CHECKSUM_BYTES,
@@ -72,7 +73,7 @@ export class ReceivedPuts {
     if (known !== null) return known;
 
     const version = decodeVersion(put.body);
-    const isUsual = version.type === 1 && put.body.length <= KEPT_BODY_BYTES_MAX;
+    const isUsual = version.type === VERSION_TYPE.object && put.body.length <= KEPT_BODY_BYTES_MAX;
     this.last = isUsual ? new PutTemplate(version) : null;
     return this.fromLast(put) ?? { ...put, header: headerOf(version) };
   }

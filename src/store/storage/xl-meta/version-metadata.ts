@@ -3,19 +3,20 @@
  * apart. Source: docs/internals/format.md §5.14.
  */
 import { isUtf8 } from "node:buffer";
+import { VERSION_TYPE } from "./version-type.ts";
 import type { AnyVersion } from "./xl-meta-version.ts";
 
 const SYSTEM_NAME = /^x-(minio-internal|sherd)-/i;
 const NO_TEXTS: ReadonlyMap<string, string> = new Map();
 
 export function metaUsrOf(body: AnyVersion): ReadonlyMap<string, string> {
-  if (body.type !== 3) return body.type === 1 ? body.metaUsr : NO_TEXTS;
+  if (body.type !== VERSION_TYPE.legacy) return body.type === VERSION_TYPE.object ? body.metaUsr : NO_TEXTS;
 
   return new Map([...body.meta].filter(([name]) => !SYSTEM_NAME.test(name)));
 }
 
 export function metaSysOf(body: AnyVersion): ReadonlyMap<string, Uint8Array> {
-  if (body.type !== 3) return body.metaSys;
+  if (body.type !== VERSION_TYPE.legacy) return body.metaSys;
 
   const entries = [...body.meta].filter(([name]) => SYSTEM_NAME.test(name));
   return new Map(entries.map(([name, text]) => [name, Buffer.from(text)]));

@@ -4,6 +4,7 @@
  */
 import { PURGE_STATUS_KEY } from "./replication-status.ts";
 import { metaSysOf } from "./version-metadata.ts";
+import { VERSION_TYPE } from "./version-type.ts";
 import { decodedVersion, type XlVersion } from "./xl-meta-container.ts";
 import type { XlHeader } from "./xl-meta-header.ts";
 import type { AnyVersion } from "./xl-meta-version.ts";
@@ -31,5 +32,7 @@ export function isHidden(version: XlVersion): boolean {
 
 /** False if the drives are not meant to have shards of the object: they are in a tier, or were purged. */
 export function hasLocalData(header: XlHeader, body: AnyVersion): boolean {
-  return body.type === 3 || (body.type === 1 && header.usesDataDir && !isPurged(body));
+  return (
+    body.type === VERSION_TYPE.legacy || (body.type === VERSION_TYPE.object && header.usesDataDir && !isPurged(body))
+  );
 }

@@ -4,6 +4,7 @@
  */
 import { decodeChecksumRecords } from "#base/codec/checksum.ts";
 import { metaSysOf, metaUsrOf } from "./version-metadata.ts";
+import { VERSION_TYPE } from "./version-type.ts";
 import { isTransitioned } from "./xl-meta-header.ts";
 import type { AnyVersion } from "./xl-meta-version.ts";
 
@@ -58,7 +59,7 @@ export function deleteMarkerSummary(versionId: string, modTimeMs: number): Versi
 /** The listing entry for a decoded version. */
 export function summarize(version: AnyVersion): VersionSummary {
   const common = { versionId: version.versionId, modTimeMs: Number(version.modTime / 1_000_000n) };
-  if (version.type === 2) return deleteMarkerSummary(common.versionId, common.modTimeMs);
+  if (version.type === VERSION_TYPE.deleteMarker) return deleteMarkerSummary(common.versionId, common.modTimeMs);
 
   const meta = metaUsrOf(version);
   return {
@@ -67,7 +68,7 @@ export function summarize(version: AnyVersion): VersionSummary {
     sizeBytes: clientBytes(version),
     etag: meta.get("etag") ?? "",
     storageClass: tierOf(version) ?? meta.get("x-amz-storage-class") ?? "STANDARD",
-    checksum: version.type === 1 ? checksumShape(version.metaSys) : null,
+    checksum: version.type === VERSION_TYPE.object ? checksumShape(version.metaSys) : null,
     owner: ownerOf(metaSysOf(version)),
     tagging: meta.get("X-Amz-Tagging") ?? "",
   };
@@ -75,7 +76,7 @@ export function summarize(version: AnyVersion): VersionSummary {
 
 /** The name of the remote tier that has the data; null = they are on the drives. */
 function tierOf(version: AnyVersion): string | null {
-  if (version.type !== 1 || !isTransitioned(version)) return null;
+  if (version.type !== VERSION_TYPE.object || !isTransitioned(version)) return null;
   return Buffer.from(version.metaSys.get(TIER_KEY) ?? []).toString("utf8");
 }
 
@@ -92,7 +93,7 @@ function ownerOf(metaSys: ReadonlyMap<string, Uint8Array>): string {
 }
 
 /** The size that the client sent. The stored size may differ, after compression or encryption. */
-function clientBytes(version: Exclude<AnyVersion, { type: 2 }>): number {
+function clientBytes(version: Exclude<AnyVersion, { type: typeof VERSION_TYPE.deleteMarker }>): number {
   const metaSys = metaSysOf(version);
   const text = metaSys.get(ACTUAL_SIZE_KEY);
   if (text !== undefined) {
@@ -102,7 +103,10 @@ function clientBytes(version: Exclude<AnyVersion, { type: 2 }>): number {
 
   if (!metaSys.has(COMPRESSION_KEY) && !isEncrypted(metaSys)) return version.sizeBytes;
 
-  const sizes = version.type === 1 ? version.partActualSizes : version.parts.map(({ actualBytes }) => actualBytes);
+  const sizes =
+    version.type === VERSION_TYPE.object
+      ? version.partActualSizes
+      : version.parts.map(({ actualBytes }) => actualBytes);
   return sizes.reduce((sum, size) => sum + Math.max(0, size), 0);
 }
 

@@ -9,6 +9,7 @@ import { formatRfc3339, parseRfc3339 } from "#base/core/formats/go-time.ts";
 import { knownKeys, MsgpackReader, MsgpackWriter } from "#base/core/formats/msgpack.ts";
 import type { TableChange } from "#base/sys/ordered-table.ts";
 import { NULL_VERSION_ID } from "./uuid.ts";
+import { VERSION_TYPE } from "./version-type.ts";
 import {
   compareHeaders,
   HEADER_BYTES_MAX,
@@ -307,8 +308,8 @@ const INDEXED_PART_BYTES = 8 * 1024 * 1024;
 /** The version as a current writer would have stored it. It is the same object if nothing had to be corrected. */
 function corrected(version: XlVersion, metaVersion: number): XlVersion {
   const { header, body } = version;
-  if (header.type === 2 && metaVersion < 2) return replaced(version, utcTimes(body));
-  if (header.type === 1 && mentionsPartIndex(body)) return replaced(version, withoutBadIndices(body));
+  if (header.type === VERSION_TYPE.deleteMarker && metaVersion < 2) return replaced(version, utcTimes(body));
+  if (header.type === VERSION_TYPE.object && mentionsPartIndex(body)) return replaced(version, withoutBadIndices(body));
   return version;
 }
 
@@ -323,7 +324,7 @@ function mentionsPartIndex(body: Uint8Array): boolean {
 /** Older writers stored replication times of delete markers in local time. */
 function utcTimes(body: Uint8Array): AnyVersion | null {
   const version = decodeVersion(body);
-  if (version.type !== 2) return null;
+  if (version.type !== VERSION_TYPE.deleteMarker) return null;
 
   const metaSys = new Map(version.metaSys);
   let isChanged = false;
@@ -343,7 +344,7 @@ function utcTimes(body: Uint8Array): AnyVersion | null {
 
 function withoutBadIndices(body: Uint8Array): ObjectVersion | null {
   const version = decodeVersion(body);
-  if (version.type !== 1 || version.partIndices === null) return null;
+  if (version.type !== VERSION_TYPE.object || version.partIndices === null) return null;
 
   const release = version.writerRelease ?? 0;
   const compression = version.metaSys.get(COMPRESSION_KEY);

@@ -7,6 +7,7 @@ import { FormatError } from "#base/core/format-error.ts";
 import { parseHttpDate } from "#base/core/formats/go-time.ts";
 import { encodedBytes, encodedKey, type MsgpackReader, MsgpackWriter } from "#base/core/formats/msgpack.ts";
 import { NULL_ID, UUID_BYTES, versionIdBytes, versionIdText } from "./uuid.ts";
+import { VERSION_TYPE } from "./version-type.ts";
 import { writeLegacy } from "./xl-meta-legacy.ts";
 import {
   type AnyVersion,
@@ -94,7 +95,7 @@ export class XlHeader {
   }
 
   get isDeleteMarker(): boolean {
-    return this.type === 2;
+    return this.type === VERSION_TYPE.deleteMarker;
   }
 
   get usesDataDir(): boolean {
@@ -111,8 +112,8 @@ export class XlHeader {
  * the copy counts as present.
  */
 export function headerOf(v: AnyVersion, nowNs?: bigint): XlHeader {
-  const parity = v.type === 1 ? v.parityShards : 0;
-  const data = v.type === 1 ? v.dataShards : 0;
+  const parity = v.type === VERSION_TYPE.object ? v.parityShards : 0;
+  const data = v.type === VERSION_TYPE.object ? v.dataShards : 0;
   // A legacy version may have any year, or Go's zero time. The stored field has 64 bits and wraps, as in Go.
   const modTime = BigInt.asIntN(64, v.modTime);
   const id = versionIdBytes(v.versionId);
@@ -120,7 +121,7 @@ export function headerOf(v: AnyVersion, nowNs?: bigint): XlHeader {
 }
 
 function writeStampOf(version: AnyVersion, modTime: bigint): bigint {
-  return stampAbove(version.type === 3 ? undefined : version.metaSys.get(WRITE_STAMP_KEY), modTime);
+  return stampAbove(version.type === VERSION_TYPE.legacy ? undefined : version.metaSys.get(WRITE_STAMP_KEY), modTime);
 }
 
 /** Does not decode the body: a read needs the stamps of all versions of a key, from every drive. */
@@ -145,8 +146,8 @@ function stampAbove(entry: Uint8Array | undefined, modTime: bigint): bigint {
 
 /** The VERSION_FLAG bits of a version's header. `nowNs`: as for `headerOf`. */
 export function flagsOf(v: AnyVersion, nowNs?: bigint): number {
-  if (v.type === 3) return 0;
-  if (v.type === 2) return v.metaSys.has(FREE_VERSION_KEY) ? VERSION_FLAG.freeVersion : 0;
+  if (v.type === VERSION_TYPE.legacy) return 0;
+  if (v.type === VERSION_TYPE.deleteMarker) return v.metaSys.has(FREE_VERSION_KEY) ? VERSION_FLAG.freeVersion : 0;
   const dataDir = !isTransitioned(v) || hasRestoredCopy(v, nowNs) ? VERSION_FLAG.usesDataDir : 0;
   return dataDir | (v.metaSys.has(INLINE_DATA_KEY) ? VERSION_FLAG.inlineData : 0);
 }
@@ -304,10 +305,10 @@ export function signatureOf(version: AnyVersion | Uint8Array): number {
   const writer = new MsgpackWriter();
   const hash = new VersionHash();
 
-  if (v.type === 1) {
+  if (v.type === VERSION_TYPE.object) {
     hash.addUser(v.metaUsr).addSystem(v.metaSys);
     writeObjectFields(writer, v, "signed");
-  } else if (v.type === 2) {
+  } else if (v.type === VERSION_TYPE.deleteMarker) {
     hash.addSystem(v.metaSys);
     writeMarkerFields(writer, v, "signed");
   } else {

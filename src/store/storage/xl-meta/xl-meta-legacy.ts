@@ -7,6 +7,7 @@ import { FormatError } from "#base/core/format-error.ts";
 import { parseRfc3339 } from "#base/core/formats/go-time.ts";
 import type { MsgpackReader, MsgpackWriter } from "#base/core/formats/msgpack.ts";
 import { type PartRecord, readPartRecord, writePartRecord } from "./part-meta.ts";
+import { VERSION_TYPE } from "./version-type.ts";
 
 export interface LegacyChecksum {
   readonly partNumber: number;
@@ -16,7 +17,7 @@ export interface LegacyChecksum {
 }
 
 export interface LegacyVersion {
-  readonly type: 3;
+  readonly type: typeof VERSION_TYPE.legacy;
   /** "null" or a UUID as text. */
   readonly versionId: string;
   /** "legacy" after a conversion, else "" or a UUID as text. */
@@ -53,7 +54,7 @@ export function hasFramedShards({ dataDir, checksums }: LegacyVersion): boolean 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 const EMPTY: LegacyVersion = {
-  type: 3,
+  type: VERSION_TYPE.legacy,
   versionId: "null",
   dataDir: "",
   modTime: 0n,

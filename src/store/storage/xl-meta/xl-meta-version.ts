@@ -7,9 +7,8 @@ import { assert } from "#base/core/assert.ts";
 import { FormatError } from "#base/core/format-error.ts";
 import { encodedBytes, encodedKey, knownKeys, MsgpackReader, MsgpackWriter } from "#base/core/formats/msgpack.ts";
 import { NULL_VERSION_ID, UUID_BYTES, uuidBytes, uuidOfHex, uuidText, versionIdBytes } from "./uuid.ts";
+import { VERSION_TYPE, type VersionType } from "./version-type.ts";
 import { isSafeDataDir, type LegacyVersion, readLegacy, writeLegacy } from "./xl-meta-legacy.ts";
-
-export const VERSION_TYPE = { object: 1, deleteMarker: 2, legacy: 3 } as const;
 
 /**
  * The release time that sherd writes under `v`, in Unix seconds. It is above 1730156418, so that MinIO keeps sherd's
@@ -24,7 +23,7 @@ export interface UnknownKeys {
 }
 
 export interface ObjectVersion {
-  readonly type: 1;
+  readonly type: typeof VERSION_TYPE.object;
   /** "null" or a UUID as text. */
   readonly versionId: string;
   /** A UUID as text. Set for inline data too. */
@@ -56,7 +55,7 @@ export interface ObjectVersion {
 }
 
 export interface DeleteMarkerVersion {
-  readonly type: 2;
+  readonly type: typeof VERSION_TYPE.deleteMarker;
   readonly versionId: string;
   readonly modTime: bigint;
   readonly metaSys: ReadonlyMap<string, Uint8Array>;
@@ -192,7 +191,7 @@ class Unknown {
 
 function readObject(reader: MsgpackReader, unknown: Unknown): Mutable<ObjectVersion> {
   const out: Mutable<ObjectVersion> = {
-    type: 1,
+    type: VERSION_TYPE.object,
     versionId: "null",
     dataDir: "",
     dataShards: 0,
@@ -299,7 +298,7 @@ function readObjectKey(reader: MsgpackReader, out: Mutable<ObjectVersion>, key: 
 
 function readMarker(reader: MsgpackReader, unknown: Unknown): Mutable<DeleteMarkerVersion> {
   const out: Mutable<DeleteMarkerVersion> = {
-    type: 2,
+    type: VERSION_TYPE.deleteMarker,
     versionId: "null",
     modTime: 0n,
     metaSys: NO_NAMES,
@@ -446,7 +445,7 @@ interface Wrapped {
   readonly unknownKeys?: UnknownKeys;
 }
 
-function writeWrapperStart(writer: MsgpackWriter, type: 1 | 2 | 3, v: Wrapped): void {
+function writeWrapperStart(writer: MsgpackWriter, type: VersionType, v: Wrapped): void {
   const hasRelease = v.writerRelease !== null;
   writer.mapHeader(2 + (hasRelease ? 1 : 0) + (v.unknownKeys?.wrapper.size ?? 0));
   writer.str("Type");

@@ -9,6 +9,7 @@
 import { FormatError } from "#base/core/format-error.ts";
 import { isUuidText, uuidBytes } from "./uuid.ts";
 import { legacyPatchOf } from "./version-metadata.ts";
+import { VERSION_TYPE } from "./version-type.ts";
 import { type Container, InlineSection, readContainer, writeContainer, type XlVersion } from "./xl-meta-container.ts";
 import { compareHeaders, headerOf, sameId, type XlHeader } from "./xl-meta-header.ts";
 import { type AnyVersion, dataDirOf, decodeVersion, encodeVersion } from "./xl-meta-version.ts";
@@ -164,9 +165,9 @@ export class XlMeta {
     const old = decodeVersion(found.body);
     const time = { modTime: modTime ?? old.modTime };
     let next: AnyVersion;
-    if (old.type === 1) {
+    if (old.type === VERSION_TYPE.object) {
       next = { ...old, ...time, metaUsr: merged(old.metaUsr, metaUsr), metaSys: merged(old.metaSys, metaSys) };
-    } else if (old.type === 2) {
+    } else if (old.type === VERSION_TYPE.deleteMarker) {
       next = { ...old, ...time, metaSys: merged(old.metaSys, metaSys) };
     } else {
       next = { ...old, ...time, meta: merged(merged(old.meta, metaUsr), legacyPatchOf(metaSys)) };
@@ -188,7 +189,7 @@ export class XlMeta {
 
     let count = 0;
     for (const { header, body } of this.#versions) {
-      if (header.type !== 1 || !header.usesDataDir || header.hasId(versionId)) continue;
+      if (header.type !== VERSION_TYPE.object || !header.usesDataDir || header.hasId(versionId)) continue;
       if (raw !== null && !Buffer.prototype.includes.call(body, raw)) continue;
       if (dataDirOf(body) === dataDir) count++;
     }
@@ -216,8 +217,8 @@ export class XlMeta {
   }
 
   #ownDataDir({ header, body }: XlVersion): string {
-    if (header.type === 3) return dataDirOf(body);
-    if (header.type !== 1 || !header.usesDataDir) return "";
+    if (header.type === VERSION_TYPE.legacy) return dataDirOf(body);
+    if (header.type !== VERSION_TYPE.object || !header.usesDataDir) return "";
     if (header.isInline && this.#inline.get(header.versionId) !== undefined) return "";
 
     const dataDir = dataDirOf(body);
