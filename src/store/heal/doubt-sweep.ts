@@ -9,7 +9,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import { Contention } from "#store/erasure/protocol/contention.ts";
 import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { nameOf, type ObjectPath, type Stamp } from "#store/storage/drive/drive.ts";
+import { isInDoubt, nameOf, type ObjectPath, type Stamp } from "#store/storage/drive/drive.ts";
 
 const EVERY_MS = 5_000;
 /** The pause before the second poll after a drive has returned. */
@@ -98,7 +98,7 @@ async function doubtsOf(set: ErasureSet): Promise<ReadonlyMap<string, Doubtful>>
 
     for (const key of doubts.value) {
       const state = await drive.read(key);
-      if (!state.ok || state.value.prev === null) continue;
+      if (!state.ok || !isInDoubt(state.value)) continue;
 
       const { stamp, promised } = state.value;
       found.set(nameOf(key), { key, stamp, promised });

@@ -252,7 +252,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
     name: "nodes: commit-over-doubt",
     file: RULES,
-    find: 'if (state.prev !== null) return "doubt";',
+    find: 'if (isInDoubt(state)) return "doubt";',
     replace: "",
     by: RACES,
     test: "two unfinished",

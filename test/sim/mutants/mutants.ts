@@ -74,7 +74,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "commit-over-doubt",
     file: RULES,
-    find: 'if (state.prev !== null) return "doubt";',
+    find: 'if (isInDoubt(state)) return "doubt";',
     replace: "",
     by: "test/unit/drive-contract/protocol.test.ts",
     test: "",
@@ -147,8 +147,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "late-help",
     file: RULES,
-    find: "|| promised > fence || state.prev",
-    replace: "|| state.prev",
+    find: "|| promised > fence || isInDoubt(state)",
+    replace: "|| isInDoubt(state)",
     by: "test/unit/drive-contract/protocol.test.ts",
     test: "",
   },
@@ -242,7 +242,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "heal over a doubt",
     file: "src/store/erasure/repair/heal-version.ts",
-    find: "if (await isInDoubt(set, key)) return null;",
+    find: "if (await hasWriteInDoubt(set, key)) return null;",
     replace: "",
     by: "test/sim/commit-rules.test.ts",
     test: "in doubt elsewhere",
@@ -300,7 +300,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: "a newer operation elsewhere proves an older one",
     file: "src/store/erasure/protocol/doubts.ts",
     find: 'if (state.prev?.stamp === stamp) return "settled";',
-    replace: 'if (state.prev?.stamp === stamp || (state.prev === null && state.stamp > stamp)) return "settled";',
+    replace: 'if (state.prev?.stamp === stamp || (!isInDoubt(state) && state.stamp > stamp)) return "settled";',
     by: "test/unit/store/erasure/doubts.test.ts",
     test: "a later stamp",
   },

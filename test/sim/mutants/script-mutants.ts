@@ -201,8 +201,8 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "final-is-clean",
     file: OUTCOME,
-    find: "(one.isFenced ? !one.isInDoubt : isAgainst(proposal, one))",
-    replace: "!one.isInDoubt",
+    find: "(one.isFenced ? !one.isHolder : isAgainst(proposal, one))",
+    replace: "!one.isHolder",
     test: "a removal is not gone if a later resolver has settled it",
   },
   {
@@ -329,14 +329,14 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "rewritten-is-clean",
     file: OUTCOME,
-    find: "!one.isInDoubt : isAgainst(proposal, one)",
-    replace: '!one.isInDoubt : one.past === "never"',
+    find: "!one.isHolder : isAgainst(proposal, one)",
+    replace: '!one.isHolder : one.past === "never"',
     test: "got its id only later",
   },
   {
     name: "healed-is-target",
     file: DOUBTS,
-    find: " || state.stamp > stamp",
+    find: " || state.stamp > holder.stamp",
     replace: "",
     test: "healed after it",
   },
@@ -399,7 +399,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "occupied-is-target",
     file: RESOLVE,
-    find: " || state.prev !== null",
+    find: " || isInDoubt(state)",
     replace: "",
     test: "a tag and a removal do not wait",
   },

@@ -7,7 +7,7 @@
 import { assert } from "#base/core/assert.ts";
 import { forEachLimit } from "#base/core/map-limit.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
-import { type Drive, type DriveOutcome, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import { type Drive, type DriveOutcome, isInDoubt, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { isPoolLocal, SYSTEM_BUCKET, SYSTEM_PATHS } from "#store/storage/drive/paths.ts";
 import { mergedPages } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -77,7 +77,7 @@ class Proof {
   private async namesBelowKey(key: ObjectPath): Promise<(readonly string[])[] | null> {
     const readings = await this.queryAll((drive) => drive.readWithChildren(key));
     const without = readings.filter(
-      ({ state }) => state.meta === null && state.prev === null && state.isIncomplete !== true,
+      ({ state }) => state.meta === null && !isInDoubt(state) && state.isIncomplete !== true,
     );
     if (without.length < this.majority) this.found ??= nameOf(key);
     return readings.some(({ hasMore }) => hasMore) ? null : readings.map(({ directories }) => directories);

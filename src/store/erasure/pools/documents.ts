@@ -8,7 +8,7 @@ import { NEVER_ABORTED } from "#base/core/cancellation.ts";
 import { processLocks } from "#base/core/process-locks.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { sourceOf } from "#base/core/streams/byte-stream.ts";
-import type { ObjectPath } from "#store/storage/drive/drive.ts";
+import { isInDoubt, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { NULL_VERSION_ID } from "#store/storage/xl-meta/uuid.ts";
 import { pageOverPools } from "../list/concurrent-removals.ts";
@@ -100,7 +100,9 @@ export class Documents {
     if (readings.some(({ merged }) => merged.versions.length > 0)) return false;
 
     // An in-doubt copy does not count: it may belong to a first write that is in flight or has failed.
-    return readings.some(({ states }) => states.some((state) => state?.prev === null && state.meta !== null));
+    return readings.some(({ states }) =>
+      states.some((state) => state !== undefined && !isInDoubt(state) && state.meta !== null),
+    );
   }
 
   async write(path: string, bytes: Uint8Array): Promise<void> {

@@ -3,7 +3,7 @@
  * (docs/internals/special-cases.md §6). Drives store it while the change is in doubt, so that a resolver can check the
  * writer's condition again.
  */
-import { type KeyState, type ObjectPath, type Stamp, UNKNOWN_BASIS } from "#store/storage/drive/drive.ts";
+import { isInDoubt, type KeyState, type ObjectPath, type Stamp, UNKNOWN_BASIS } from "#store/storage/drive/drive.ts";
 import { readMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -59,9 +59,9 @@ export async function checkBasis(
 
 /** The versions of each drive that has promised and has nothing in doubt. */
 function fencedViews(states: readonly KeyState[], fence: Stamp): readonly (readonly XlHeader[])[] {
-  return states.flatMap(({ meta, prev, promised, isIncomplete }) => {
-    const found = readMeta(meta);
-    if (promised < fence || prev !== null || isIncomplete === true || found === "unreadable") return [];
+  return states.flatMap((state) => {
+    const found = readMeta(state.meta);
+    if (state.promised < fence || isInDoubt(state) || state.isIncomplete === true || found === "unreadable") return [];
     return [found === "absent" ? [] : found.versions.map(({ header }) => header)];
   });
 }

@@ -10,7 +10,14 @@
 import { assert } from "#base/core/assert.ts";
 import { good } from "#base/core/fan-out.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
-import { type CommitResponse, type Drive, nameOf, type ObjectPath, type Stamp } from "#store/storage/drive/drive.ts";
+import {
+  type CommitResponse,
+  type Drive,
+  isInDoubt,
+  nameOf,
+  type ObjectPath,
+  type Stamp,
+} from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
@@ -84,7 +91,9 @@ async function requirePromisesCover(set: ErasureSet, reading: KeyReading, floor:
   const { key, states, merged } = reading;
   const fence = set.resources.stamps.above(floor);
   const promises = states.map((state) => (state === undefined ? 0n : later(state.promised, state.stamp)));
-  const removals = states.map((state) => new Set(state?.prev == null ? [] : changeOf(state).removed));
+  const removals = states.map(
+    (state) => new Set(state !== undefined && isInDoubt(state) ? changeOf(state).removed : []),
+  );
 
   // A lost version is on fewer than half of the drives, and can still be deleted.
   const neededOf = (copies: readonly number[]): number => Math.min(readQuorum(set.size), copies.length);

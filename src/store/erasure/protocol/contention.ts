@@ -3,7 +3,14 @@
  * drive accepts one write of a key at a time, so if several nodes write at once, none may reach its quorum. Each then
  * rolls back, queues for the key's lock, backs off with jitter, and retries.
  */
-import { type DriveOutcome, type KeyState, nameOf, type ObjectPath, type Stamp } from "#store/storage/drive/drive.ts";
+import {
+  type DriveOutcome,
+  isInDoubt,
+  type KeyState,
+  nameOf,
+  type ObjectPath,
+  type Stamp,
+} from "#store/storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { majorityOf } from "../set/quorum.ts";
@@ -108,7 +115,7 @@ export class Contention {
 function newestDoubt(states: readonly DriveOutcome<KeyState>[]): Stamp | null {
   let newest: Stamp | null = null;
   for (const state of states) {
-    if (state.ok && state.value.prev !== null && state.value.stamp > (newest ?? 0n)) newest = state.value.stamp;
+    if (state.ok && isInDoubt(state.value) && state.value.stamp > (newest ?? 0n)) newest = state.value.stamp;
   }
   return newest;
 }

@@ -5,7 +5,7 @@
  * Stamps prove what a drive accepted, but a drive forgets those of settled operations. Its versions are then the
  * evidence.
  */
-import type { KeyState, Stamp } from "#store/storage/drive/drive.ts";
+import { isInDoubt, type KeyState, type Stamp } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
 import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
@@ -101,7 +101,7 @@ export type Evidence = "settled" | "replaced" | "taken" | "absent" | "not" | "in
 /** What `state` proves about the operation that another drive, in state `doubt`, has in doubt. */
 export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   const { stamp } = doubt;
-  if (state.stamp === stamp) return state.prev === null ? "settled" : "taken";
+  if (state.stamp === stamp) return isInDoubt(state) ? "taken" : "settled";
   if (state.prev?.stamp === stamp) return "settled"; // a drive accepts nothing on top of an in-doubt operation
 
   // Another in-doubt operation may be rolled back, so its changes are no evidence for this one.
@@ -143,7 +143,7 @@ function showsResult(own: readonly XlVersion[], { put, added }: Changed, stamp: 
  */
 export function hasRival(state: KeyState, doubt: KeyState): boolean {
   const { removed } = changeOf(doubt);
-  if (state.prev === null || removed.length === 0) return false;
+  if (!isInDoubt(state) || removed.length === 0) return false;
   if (isAgainstRemoval(versionsOf(settledOf(state)), removed, doubt.stamp)) return false;
 
   return changeOf(state).put.length > 0;
@@ -188,9 +188,10 @@ export function lacksAll(state: KeyState, doubt: KeyState): boolean {
  * True if the drive has nothing newer than `holder` had before the operation that it has in doubt. A heal gives a drive
  * a newer stamp for the same versions, so equal versions suffice too, unless that stamp is above the operation's.
  */
-export function mayRollForward(state: KeyState, { prev, stamp }: KeyState): boolean {
-  if (prev === null || state.stamp > stamp) return false;
+export function mayRollForward(state: KeyState, holder: KeyState): boolean {
+  if (!isInDoubt(holder) || state.stamp > holder.stamp) return false;
 
+  const { prev } = holder;
   const own = describe(state.meta);
   const isAlike = own !== "" && own === describe(prev.meta);
   return isAlike || lastChange(state) <= lastChange(prev);
@@ -237,7 +238,7 @@ export function refutesRemoval(state: KeyState, doubt: KeyState): boolean {
 
 /** The part of a drive's state that is not in doubt. */
 export function settledOf(state: KeyState): Uint8Array | null {
-  return state.prev === null ? state.meta : state.prev.meta;
+  return isInDoubt(state) ? state.prev.meta : state.meta;
 }
 
 function isSameCopy(one: XlHeader, other: XlHeader): boolean {
@@ -275,7 +276,7 @@ export function evaluateDoubts(
   quorumOf: (state: KeyState) => number,
 ): DoubtVerdict {
   let known = states.filter((state) => state !== undefined);
-  const doubts = new Map(known.filter(({ prev }) => prev !== null).map((state) => [state.stamp, state]));
+  const doubts = new Map(known.filter(isInDoubt).map((state) => [state.stamp, state]));
   const newestFirst = [...doubts].sort(([a], [b]) => (a > b ? -1 : 1));
 
   const rollBack = new Set<Stamp>();
@@ -298,5 +299,5 @@ export function evaluateDoubts(
 
 /** The state that the drive would have after a rollback of the operation. */
 function rolledBack(state: KeyState, stamp: Stamp): KeyState {
-  return state.stamp === stamp && state.prev !== null ? { ...state, ...state.prev, prev: null } : state;
+  return state.stamp === stamp && isInDoubt(state) ? { ...state, ...state.prev, prev: null } : state;
 }

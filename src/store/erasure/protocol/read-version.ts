@@ -4,7 +4,14 @@
  * inconclusive. Throws QuorumError without a quorum. Never writes.
  */
 import { QuorumError } from "#base/core/quorum-error.ts";
-import { type Drive, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import {
+  type Drive,
+  type DriveOutcome,
+  isInDoubt,
+  type KeyState,
+  nameOf,
+  type ObjectPath,
+} from "#store/storage/drive/drive.ts";
 import { isReadable } from "#store/storage/xl-meta/xl-meta.ts";
 import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -126,7 +133,7 @@ async function readAll(set: ErasureSet, key: ObjectPath, how: ReadCall, needed: 
  * which responds too. F drives never had the change at once. So this throws UnstableKey if such a reading is old.
  */
 function timely(set: ErasureSet, sentMs: number, reading: KeyReading): KeyReading {
-  const hasDoubt = reading.states.some((state) => state !== undefined && state.prev !== null);
+  const hasDoubt = reading.states.some((state) => state !== undefined && isInDoubt(state));
   if (hasDoubt && isOutdated(set, sentMs)) throw new UnstableKey(reading.key);
   return reading;
 }
@@ -264,7 +271,7 @@ function isRestored(state: KeyState | undefined): boolean {
  */
 function isUnchanged(one: KeyState | undefined, other: KeyState | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;
-  return one.stamp === other.stamp && one.promised === other.promised && (one.prev === null) === (other.prev === null);
+  return one.stamp === other.stamp && one.promised === other.promised && isInDoubt(one) === isInDoubt(other);
 }
 
 /** The states before any drive has responded. */

@@ -3,7 +3,7 @@
  * read-version.ts queries the drives, and queries more of them when the responses do not suffice.
  */
 import { QuorumError } from "#base/core/quorum-error.ts";
-import type { KeyState, ObjectPath } from "#store/storage/drive/drive.ts";
+import { isInDoubt, type KeyState, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { fingerprint } from "#store/storage/index/index-row.ts";
@@ -113,7 +113,7 @@ export function agreeing(
   for (let i = 0; i < states.length; i++) {
     const state = states[i];
     if (state === undefined) continue;
-    if (state.prev !== null || state.isRestored === true) return null;
+    if (isInDoubt(state) || state.isRestored === true) return null;
 
     const found = readMeta(state.meta);
     if (found === "unreadable") return null;
@@ -174,7 +174,7 @@ export function reconcileKey(
   for (const [i, state] of states.entries()) {
     if (state === undefined) continue;
 
-    const isRolledBack = state.prev !== null && verdict.rollBack.has(state.stamp);
+    const isRolledBack = isInDoubt(state) && verdict.rollBack.has(state.stamp);
     const found = readMeta(isRolledBack ? state.prev.meta : state.meta);
     const meta = typeof found === "string" ? null : found;
     metas[i] = meta;

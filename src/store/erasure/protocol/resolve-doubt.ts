@@ -7,7 +7,14 @@
  */
 import { good } from "#base/core/fan-out.ts";
 import type { Locks } from "#base/core/locks.ts";
-import { type Drive, type KeyState, nameOf, type ObjectPath, type Stamp } from "#store/storage/drive/drive.ts";
+import {
+  type Drive,
+  isInDoubt,
+  type KeyState,
+  nameOf,
+  type ObjectPath,
+  type Stamp,
+} from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import type { CommittedWrite } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -42,7 +49,7 @@ type Decided = Omit<CommittedWrite, "key"> & { readonly kind: DoubtResolution };
 type Caller = Pick<Resolving, "isRebuild">;
 
 /** True if a drive of the set has an operation on this key in doubt. */
-export async function isInDoubt(set: ErasureSet, key: ObjectPath): Promise<boolean> {
+export async function hasWriteInDoubt(set: ErasureSet, key: ObjectPath): Promise<boolean> {
   const found = await callDrives(set, (drive) => drive.doubts(key));
   return found.some((response) => response.ok && response.value.length > 0);
 }
@@ -67,7 +74,7 @@ export async function decideNewest(
   { isRebuild = false }: Caller = {},
 ): Promise<Decided> {
   const states = await readStates(set, key);
-  const doubts = states.filter(({ prev }) => prev !== null).sort((a, b) => Number(b.stamp - a.stamp));
+  const doubts = states.filter(isInDoubt).sort((a, b) => Number(b.stamp - a.stamp));
   const [newest] = doubts;
   if (newest === undefined) return { kind: "clear", stamp: 0n, removed: [] };
 
@@ -293,7 +300,7 @@ function mayYetTake(set: ErasureSet, resolving: Resolving, state: KeyState): boo
   const { doubt } = resolving;
   const settled = state.prev ?? state;
   if (settled.stamp > doubt.stamp || !(canApply(state, doubt) || canApply(settled, doubt))) return false;
-  if (state.prev === null) return true;
+  if (!isInDoubt(state)) return true;
 
   const other = votesOn(set, { ...resolving, doubt: state });
   return other.verdict !== "open" || other.replaced.length > 0 || other.holders >= other.quorum;
@@ -336,7 +343,7 @@ function targetsOf(set: ErasureSet, resolving: Resolving, votes: Votes): readonl
 
   const isAble = (position: number): boolean => {
     const state = stateAt(resolving, position);
-    if (state === undefined || state.prev !== null || writer?.changes[position] === null) return false;
+    if (state === undefined || isInDoubt(state) || writer?.changes[position] === null) return false;
 
     // Only acceptors are sources: drives that lack a version count for its removal even after a rollback.
     const missedNothing = holders >= half || acceptors.some((holder) => isAsBefore(state, holder));

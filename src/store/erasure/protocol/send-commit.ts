@@ -5,6 +5,7 @@ import {
   type Drive,
   DriveError,
   type DriveErrorCode,
+  isInDoubt,
   nameOf,
   type Stamp,
 } from "#store/storage/drive/drive.ts";
@@ -94,7 +95,7 @@ function committedStamps(reading: KeyReading | null, known: Stamp | undefined): 
   if (reading === null) return stamps;
 
   for (const state of reading.states) {
-    if (state !== undefined && state.prev !== null && !reading.rolledBack.has(state.stamp)) stamps.push(state.stamp);
+    if (state !== undefined && isInDoubt(state) && !reading.rolledBack.has(state.stamp)) stamps.push(state.stamp);
   }
   return stamps;
 }
@@ -140,7 +141,7 @@ function termsFor(set: ErasureSet, { plan, terms }: Proposal, position: number, 
   if (state === undefined) return set.isShared ? null : { ...terms, isBehind: isRemoval(plan) };
 
   // An operation that can never commit is replaced together with the state before it.
-  const prior = state.prev !== null && reading.rolledBack.has(state.stamp) ? state.prev.stamp : state.stamp;
+  const prior = isInDoubt(state) && reading.rolledBack.has(state.stamp) ? state.prev.stamp : state.stamp;
   if (reading.isGuess === true) return { ...terms, prior, promised: null, leavesNothing: true };
 
   // R3. Drive 1 has missed a delete marker, and responds to a reader. The version below the marker is overwritten

@@ -3,7 +3,7 @@
  * cases few drives have it. But a delete also removes the key's row from a drive's index, and the loss of a file does
  * not.
  */
-import type { DriveOutcome, KeyState, ObjectPath } from "#store/storage/drive/drive.ts";
+import { type DriveOutcome, isInDoubt, type KeyState, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { isReadable } from "#store/storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -18,12 +18,16 @@ import type { ReadState } from "./reconcile-key.ts";
 export function addVanished(set: ErasureSet, key: ObjectPath, states: (ReadState | undefined)[]): Promise<void> | null {
   if (key.bucket === SYSTEM_BUCKET) return null; // it has no index
 
-  const holders = states.filter((state) => state?.prev === null && hasFile(state)).length;
+  const holders = states.filter((state) => isSettled(state) && hasFile(state)).length;
   const needed = readQuorum(set.size) - holders;
   if (holders === 0 || needed <= 0) return null;
 
-  const without = [...states.keys()].filter((i) => states[i]?.prev === null && !hasFile(states[i]));
+  const without = [...states.keys()].filter((i) => isSettled(states[i]) && !hasFile(states[i]));
   return without.length === 0 ? null : queryIndexes(set, key, states, { without, needed });
+}
+
+function isSettled(state: ReadState | undefined): state is ReadState {
+  return state !== undefined && !isInDoubt(state);
 }
 
 function hasFile({ meta }: KeyState): boolean {

@@ -6,7 +6,7 @@
  * A SETTLE proves that the write is committed. A rollback does not prove the opposite: resolvers also roll back the
  * last copies of a committed write whose version is gone.
  */
-import type { CommitTerms, KeyState, Past } from "#store/storage/drive/drive.ts";
+import { type CommitTerms, isInDoubt, type KeyState, type Past } from "#store/storage/drive/drive.ts";
 import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
 import { isReadable, versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -42,7 +42,7 @@ interface Witness {
   readonly position: number;
   readonly state: KeyState;
   readonly past: Past;
-  readonly isInDoubt: boolean;
+  readonly isHolder: boolean;
   /** It has promised the writer's fence, so only a later resolver can change its `past`. */
   readonly isFenced: boolean;
   /** It has settled the write or something newer, so nobody can while it remembers that. */
@@ -129,9 +129,9 @@ function witnessesOf(set: ErasureSet, proposal: Proposal, fenced: Fenced): Witne
   const heard = fenced.responses.flatMap((response, position): Witness[] => {
     if (!response.ok) return [];
     const { promised, state, past = state.stamp === stamp ? "held" : "unknown" } = response.value;
-    const isInDoubt = state.stamp === stamp && state.prev !== null;
+    const isHolder = state.stamp === stamp && isInDoubt(state);
     const isFinal = (state.prev ?? state).stamp >= stamp;
-    return [{ position, state, past, isInDoubt, isFenced: promised, isFinal }];
+    return [{ position, state, past, isHolder, isFenced: promised, isFinal }];
   });
 
   // A resolver counts a replaced drive for the write, even if the writer knows that it never got it. Once the drive has
@@ -144,8 +144,8 @@ function witnessesOf(set: ErasureSet, proposal: Proposal, fenced: Fenced): Witne
   return heard.map((one) => (isLost(one) ? { ...one, past: "unknown" } : one));
 }
 
-function hasSettled({ past, isInDoubt }: Witness): boolean {
-  return past === "held" && !isInDoubt;
+function hasSettled({ past, isHolder }: Witness): boolean {
+  return past === "held" && !isHolder;
 }
 
 /** True if no call that is already on its way can make the drive's response untrue. */
@@ -155,7 +155,7 @@ function isBound({ isFenced, isFinal }: Witness): boolean {
 
 /** The states of the drives that have the write in doubt. */
 function inDoubtOn(witnesses: readonly Witness[]): readonly KeyState[] {
-  return witnesses.flatMap(({ isInDoubt, state }) => (isInDoubt ? [state] : []));
+  return witnesses.flatMap(({ isHolder, state }) => (isHolder ? [state] : []));
 }
 
 // ---- success
@@ -241,7 +241,7 @@ function isBeyondHelp({ proposal, votes }: Hearing, bound: readonly Witness[]): 
 
   // A later resolver fences a drive, counts it for the write, and then a newer write is settled there. The drive
   // refuses this fence and shows no doubt. So it must prove that it never had the write.
-  const clean = bound.filter((one) => (one.isFenced ? !one.isInDoubt : isAgainst(proposal, one)));
+  const clean = bound.filter((one) => (one.isFenced ? !one.isHolder : isAgainst(proposal, one)));
   if (clean.length === drives) return true;
 
   // A drive refuses this removal, and then loses the version to another one, or to the rollback of its put. A resolver

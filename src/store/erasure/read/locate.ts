@@ -6,7 +6,7 @@
 
 import { assert } from "#base/core/assert.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
-import type { ObjectPath, Stamp } from "#store/storage/drive/drive.ts";
+import { isInDoubt, type ObjectPath, type Stamp } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
 import { formerPath, pathOf } from "#store/storage/drive/key-path.ts";
 import { UUID_BYTES } from "#store/storage/xl-meta/uuid.ts";
@@ -253,7 +253,7 @@ async function isOnlyAt(sets: SetsOfKeys, place: ObjectPath, former: ObjectPath)
       call: (drive) => drive.read(former),
       extract: (outcome) => (outcome.ok ? outcome.value : null),
     });
-    if (states.length < needed || states.some(({ meta, prev }) => meta !== null || prev !== null)) return false;
+    if (states.length < needed || states.some((state) => state.meta !== null || isInDoubt(state))) return false;
   }
 
   const { versions } = await locateKey(sets.setsOf(place), place);

@@ -9,7 +9,14 @@
 import { present } from "#base/core/assert.ts";
 import type { Locks } from "#base/core/locks.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
-import { type Drive, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import {
+  type Drive,
+  type DriveOutcome,
+  isInDoubt,
+  type KeyState,
+  nameOf,
+  type ObjectPath,
+} from "#store/storage/drive/drive.ts";
 import { pagesOnDrive } from "#store/storage/drive/name-pages.ts";
 import { isUploadKey, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { isUuidText, NULL_VERSION_ID } from "#store/storage/xl-meta/uuid.ts";
@@ -108,7 +115,7 @@ async function damageOf(set: ErasureSet, key: ObjectPath): Promise<Damage> {
 
   const take = (position: number, response: DriveOutcome<KeyState>): void => {
     const canVote = !set.rebuilding.has(position) && behind?.has(position) !== true;
-    if (!response.ok || !canVote || response.value.prev !== null) return;
+    if (!response.ok || !canVote || isInDoubt(response.value)) return;
 
     const { meta } = response.value;
     if (meta !== null) remnants.push({ drive: present(set.drives[position], "a drive"), state: response.value });

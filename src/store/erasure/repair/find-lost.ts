@@ -1,5 +1,5 @@
 /** Distinguishes a key whose metadata may become readable from one that never will. Read-only. */
-import type { ObjectPath } from "#store/storage/drive/drive.ts";
+import { isInDoubt, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
 import type { LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -10,7 +10,7 @@ import type { ErasureSet } from "../set/erasure-set.ts";
  */
 export async function lostWithoutVerdict(set: ErasureSet, key: ObjectPath): Promise<readonly LostVersion[] | null> {
   const states = (await set.each((drive) => drive.read(key))).flatMap((read) => (read.ok ? [read.value] : []));
-  if (states.length < set.size || states.some(({ prev }) => prev !== null)) return null;
+  if (states.length < set.size || states.some(isInDoubt)) return null;
   if (states.every(({ meta }) => meta === null)) return [];
 
   const hasVerdictNow = await readKeyUnreported(set, key).then(

@@ -10,7 +10,7 @@
  *
  * Pure. The heal verifies under the key's lock that nothing has changed.
  */
-import type { Stamp } from "#store/storage/drive/drive.ts";
+import { isInDoubt, type Stamp } from "#store/storage/drive/drive.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { isRemoved, versionName } from "../protocol/merge-versions.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
@@ -35,7 +35,7 @@ export function goneVersions(
   const { versions, undecided } = reading.merged;
   const own = reading.states[position];
   const held = reading.metas[position]?.versions ?? [];
-  if (held.length === 0 || own === undefined || own.prev !== null) return [];
+  if (held.length === 0 || own === undefined || isInDoubt(own)) return [];
 
   const kept = new Set(versions.map(({ header }) => header.versionId));
   const undecidedIds = new Set(undecided.map(({ versionId }) => versionId));
@@ -59,7 +59,7 @@ function keyIsGone(reading: KeyReading, position: number, ownStamp: Stamp): Proo
   const latest = (header: XlHeader): Stamp => (header.writeStamp > ownStamp ? header.writeStamp : ownStamp);
   return (header) => {
     const voters = reading.states.filter(
-      (state, i) => i !== position && state?.meta === null && state.prev === null && state.stamp > latest(header),
+      (state, i) => i !== position && state?.meta === null && !isInDoubt(state) && state.stamp > latest(header),
     );
     return voters.length >= majorityOf(reading.states.length);
   };
@@ -70,7 +70,7 @@ function keyIsGone(reading: KeyReading, position: number, ownStamp: Stamp): Proo
  * cannot be read does not count.
  */
 function othersShowNone({ states, metas }: KeyReading, rebuilding: ReadonlySet<number>): Proof {
-  if (states.some((state) => state !== undefined && state.prev !== null)) return NO_PROOF;
+  if (states.some((state) => state !== undefined && isInDoubt(state))) return NO_PROOF;
 
   const voters = metas.filter((meta, i) => {
     const state = states[i];

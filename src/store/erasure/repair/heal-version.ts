@@ -11,6 +11,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import {
   type Drive,
   DriveError,
+  isInDoubt,
   type KeyState,
   nameOf,
   type ObjectPath,
@@ -31,7 +32,7 @@ import { isOutdated } from "../protocol/evidence-age.ts";
 import { type MergedVersion, versionName } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
 import { InDoubt, type KeyReading, sameVersions, UnstableKey } from "../protocol/reconcile-key.ts";
-import { isInDoubt, resolveDoubt } from "../protocol/resolve-doubt.ts";
+import { hasWriteInDoubt, resolveDoubt } from "../protocol/resolve-doubt.ts";
 import { shardSources, storedParts, versionOn } from "../protocol/shard-sources.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
 import type { HealOutcome, LostVersion } from "../set/damage.ts";
@@ -60,7 +61,7 @@ export function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, how: Hea
 }
 
 async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealOptions): Promise<HealOutcome> {
-  if (await isInDoubt(set, key)) await resolveFirst(set, key, locks, how);
+  if (await hasWriteInDoubt(set, key)) await resolveFirst(set, key, locks, how);
 
   using _pin = new ReadPin([set], key);
   // Reporting now would make the heal queue do the same work concurrently.
@@ -249,7 +250,8 @@ function groupsOf(targets: readonly Target[]): (readonly Target[])[] {
 
 /** True if the drive has a hint for a removal and a newer write in doubt. Nothing is removed from it then. */
 function isRemovalDeferred(set: ErasureSet, { key, states }: KeyReading, position: number): boolean {
-  return states[position]?.prev != null && (set.hints?.removed(position, key)?.size ?? 0) > 0;
+  const state = states[position];
+  return state !== undefined && isInDoubt(state) && (set.hints?.removed(position, key)?.size ?? 0) > 0;
 }
 
 /** True if the drive did not respond. A replaced drive does not count: it has nothing to report. */
@@ -564,7 +566,7 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
     }
 
     // Nothing may be written while an operation is in doubt: the newer stamp would imply that it is resolved.
-    if (await isInDoubt(set, key)) return null;
+    if (await hasWriteInDoubt(set, key)) return null;
     const after = await readKeyUnreported(set, key).catch(nullIfChanging);
     if (after === null) return null;
     const areAsRead = targets.every((target, i) => isAsRead(before, target, now[i] as KeyState));

@@ -4,7 +4,7 @@
  * doubt and there is no hint.
  */
 
-import type { ObjectPath } from "#store/storage/drive/drive.ts";
+import { isInDoubt, type ObjectPath } from "#store/storage/drive/drive.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { readKeyWaitingForAll } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
@@ -62,7 +62,9 @@ export function danglingVersions(set: ErasureSet, reading: KeyReading): readonly
   if (set.rebuilding.size > 0 || set.hints?.behind(reading.key) != null) return [];
   const isWhole = set.drives.every((drive, i) => {
     const state = reading.states[i];
-    return drive !== null && drive.state === "ok" && state?.prev === null && !isUnreadable(reading, i);
+    return (
+      drive !== null && drive.state === "ok" && state !== undefined && !isInDoubt(state) && !isUnreadable(reading, i)
+    );
   });
   if (!isWhole) return [];
 

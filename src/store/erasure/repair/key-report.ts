@@ -6,7 +6,7 @@ import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import { mapLimit } from "#base/core/map-limit.ts";
 import { nullIfUnavailable } from "#base/core/quorum-error.ts";
 import type { DriveCopy, KeyReport, SetReport, VersionReport } from "#base/observe/status/key-report-shape.ts";
-import type { DriveOutcome, KeyState, ObjectPath } from "#store/storage/drive/drive.ts";
+import { type DriveOutcome, isInDoubt, type KeyState, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { storedAs } from "#store/storage/drive/key-path.ts";
 import { hasLocalData } from "#store/storage/xl-meta/version-state.ts";
 import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
@@ -68,7 +68,7 @@ async function reportSet(set: ErasureSet, key: ObjectPath, versionId: string, ho
       endpoint: set.drives[i]?.endpoint ?? "",
       meta: typeof metas[i] === "string" ? metas[i] : "ok",
       error: outcome.ok ? "" : outcome.error.message,
-      isInDoubt: outcome.ok && outcome.value.prev !== null,
+      isInDoubt: outcome.ok && isInDoubt(outcome.value),
     })),
     versionCount: versions.length,
     versions: await mapLimit(versions.slice(0, VERSIONS_MAX), 1, (version) => reportVersion(found, version)),

@@ -6,7 +6,7 @@
 import { assert } from "#base/core/assert.ts";
 import { FormatError } from "#base/core/format-error.ts";
 import type { Locks } from "#base/core/locks.ts";
-import { type Drive, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import { type Drive, isInDoubt, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { isUploadKey, SYSTEM_BUCKET, uploadInitiatedNs } from "#store/storage/drive/paths.ts";
 import { decodePartMeta } from "#store/storage/xl-meta/part-meta.ts";
 import { isUuidText } from "#store/storage/xl-meta/uuid.ts";
@@ -119,7 +119,7 @@ export async function lastUploadActivityNs(set: ErasureSet, path: string): Promi
  */
 async function lastActivity(drive: Drive, path: string): Promise<bigint | null> {
   const state = await drive.read({ bucket: SYSTEM_BUCKET, path });
-  if (!state.ok || state.value.prev !== null) return null;
+  if (!state.ok || isInDoubt(state.value)) return null;
 
   let newest = 0n;
   const see = (ns: bigint): void => {

@@ -14,7 +14,7 @@ import { QUARANTINE_FOLDER, readQuarantined } from "#store/storage/local/quarant
 import { isReadable, XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { readKeyWaitingForAll } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
-import { isInDoubt } from "../protocol/resolve-doubt.ts";
+import { hasWriteInDoubt } from "../protocol/resolve-doubt.ts";
 import { type FolderPage, mergedPages } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type Dangling, danglingVersions } from "./inspect-key.ts";
@@ -179,7 +179,7 @@ async function restoreOn(set: ErasureSet, drive: Drive, version: QuarantinedVers
   const key = { bucket: version.bucket, path: version.path };
   using _ = await locks.acquire(nameOf(key));
   // Nothing may be written while an operation is in doubt: the newer stamp would imply that it is resolved.
-  if (await isInDoubt(set, key)) {
+  if (await hasWriteInDoubt(set, key)) {
     throw new QuorumError("ReadQuorum", `a write of ${key.bucket}/${key.path} is in doubt and must be resolved first`);
   }
 

@@ -1,6 +1,6 @@
 /** versionCopies: the state of each version of a key on each drive of a set, for an operator. It changes nothing. */
 
-import type { ObjectPath } from "#store/storage/drive/drive.ts";
+import { isInDoubt, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
@@ -56,7 +56,7 @@ export async function versionCopies(set: ErasureSet, key: ObjectPath, how: HealO
 function lackOf(set: ErasureSet, { states, metas }: KeyReading, position: number): CopyState {
   const state = states[position];
   if (state !== undefined) {
-    return state.meta !== null && state.prev === null && metas[position] === null ? "corrupt" : "missing";
+    return state.meta !== null && !isInDoubt(state) && metas[position] === null ? "corrupt" : "missing";
   }
 
   // A reading leaves out a drive under rebuild that has nothing of the key.

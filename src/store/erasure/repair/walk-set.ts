@@ -2,7 +2,7 @@
  * Visits every directory of a bucket, as the union of what a set's drives show. Parents come first, in key order, so
  * that a later walk can resume after the path where one stopped. Never writes.
  */
-import type { ObjectPath } from "#store/storage/drive/drive.ts";
+import { isInDoubt, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { expectedRowHash } from "#store/storage/index/index-verify.ts";
 import { readMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { pagesOnAll } from "../set/directory-names.ts";
@@ -142,7 +142,7 @@ export async function readViews(
       hasMore,
       named: found.includes("unreadable") ? null : new Set(named),
       hasMeta: state.meta !== null,
-      inDoubt: state.prev !== null,
+      inDoubt: isInDoubt(state),
       row: withRows ? expectedRowHash(key, found[0] ?? "absent") : null,
     };
   });

@@ -7,6 +7,7 @@ import {
   type Change,
   type CommitResponse,
   type CommitTerms,
+  isInDoubt,
   type KeyState,
   type ObjectPath,
   type Past,
@@ -35,7 +36,7 @@ export function decideInlineRemoval(state: Omit<KeyState, "meta">, terms: Commit
 
 function refusalOf(state: Omit<KeyState, "meta">, terms: CommitTerms): CommitRefusal | null {
   const { stamp, prior, promised = null } = terms;
-  if (state.prev !== null) return "doubt";
+  if (isInDoubt(state)) return "doubt";
   if (stamp <= later(state.promised, state.stamp)) return "stale";
   if (prior !== null && prior !== state.stamp) return "prior";
   if (promised !== null && promised !== state.promised) return "prior";
@@ -117,7 +118,7 @@ export function decideRollBack(
 
   const mayHaveIt = hasAccepted(memory, request.expect) || request.expect <= forgotten;
   if (state.stamp !== request.expect) return mayHaveIt ? "refused" : "gone";
-  return state.prev === null ? "refused" : "rollBack";
+  return isInDoubt(state) ? "rollBack" : "refused";
 }
 
 /**
@@ -131,7 +132,7 @@ export function decideRollForward(
 ): Applied | "there" | "refused" | "missing" | "prior" | "damaged" {
   const { fence, stamp, change } = request;
   if (state.stamp === stamp && fenced === fence) return "there";
-  if (fenced !== fence || state.stamp > stamp || promised > fence || state.prev !== null) return "refused";
+  if (fenced !== fence || state.stamp > stamp || promised > fence || isInDoubt(state)) return "refused";
   return decideChange(state.meta, change, true);
 }
 
@@ -145,7 +146,7 @@ export function decidePrecommit(
   request: { readonly fence: Stamp; readonly stamp: Stamp },
 ): "mark" | "there" | "refused" {
   if (state.stamp !== request.stamp || fenced !== request.fence) return "refused";
-  return state.prev === null || state.fastQuorum === PRECOMMITTED ? "there" : "mark";
+  return !isInDoubt(state) || state.fastQuorum === PRECOMMITTED ? "there" : "mark";
 }
 
 // ---- changes apply to the drive's own xl.meta, so drives need not agree on older versions

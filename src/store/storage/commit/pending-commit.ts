@@ -6,6 +6,7 @@ import {
   type CommitTerms,
   type CommitWaiter,
   type DriveError,
+  isInDoubt,
   type KeyState,
   type NewDirectory,
   nameOf,
@@ -122,7 +123,7 @@ export interface Acceptance {
 
 /** Builds the log record of an accepted change. */
 export function commitRecord(key: ObjectPath, change: Change, at: Acceptance): CommitRecord {
-  assert(at.state.prev === null, "a drive has at most one operation in doubt for a key");
+  assert(!isInDoubt(at.state), "a drive has at most one operation in doubt for a key");
   assert(at.terms.stamp > at.state.stamp, "the stamps that a drive accepts for a key increase");
 
   return {

@@ -6,15 +6,20 @@ import { stat } from "#base/sys/disk-queries.ts";
 import type { TableChange } from "#base/sys/ordered-table.ts";
 import type { DriveLog } from "../commit/drive-log.ts";
 import { dataDirsIn } from "../commit/key-writes.ts";
-import type {
-  DataDirectory,
-  DriveMaintenance,
-  IndexRangeRequest,
-  IndexRangeResponse,
-  IndexVerified,
-  QuarantinedVersion,
+import {
+  type DataDirectory,
+  DriveError,
+  type DriveMaintenance,
+  type DriveOutcome,
+  type IndexRangeRequest,
+  type IndexRangeResponse,
+  type IndexVerified,
+  isInDoubt,
+  type KeyState,
+  nameOf,
+  type ObjectPath,
+  type QuarantinedVersion,
 } from "../drive/drive.ts";
-import { DriveError, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
 import { decodeKey, encodeKey, formerPath } from "../drive/key-path.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { type DriveFiles, OBJECT_ENTRIES_BYTES } from "../files/drive-files.ts";
@@ -185,7 +190,7 @@ export class LocalMaintenance implements DriveMaintenance {
     if (!state.ok) return state;
 
     const row = await rowOf();
-    const isVanished = state.value.prev === null && typeof readMeta(state.value.meta) === "string";
+    const isVanished = !isInDoubt(state.value) && typeof readMeta(state.value.meta) === "string";
     return good(isVanished && row !== null ? fingerprintIn(row) : null);
   }
 
@@ -268,7 +273,7 @@ export class LocalMaintenance implements DriveMaintenance {
     using _ = removes ? await this.options.lock(key) : null;
     const state = await this.options.read(key);
     if (!state.ok) return state;
-    if (state.value.meta !== null || state.value.prev !== null || this.options.isHeld(key)) return good(null);
+    if (state.value.meta !== null || isInDoubt(state.value) || this.options.isHeld(key)) return good(null);
 
     const directory = this.files.objectDirectory(key);
     const some = await this.files.readSome(directory, OBJECT_ENTRIES_BYTES);
