@@ -76,7 +76,7 @@ async function recorded(machine: Machine, { from, to, isTurnedBack }: Resize, se
 
 async function check(machine: Machine, { to, drives }: Resize, where: string): Promise<void> {
   const { store, log, close } = await startNode(machine, to);
-  const whole = store.localSlots.filter((slot) => slot.drive !== null && !slot.isIncomplete);
+  const whole = store.localSlots.filter((slot) => slot.drive !== null && !slot.isRebuilding);
   expect([where, whole.map(({ path }) => path)]).toEqual([where, mounts(drives)]);
   for (const [key, bytes] of OBJECTS) expect([where, await getBytes(store.pools, key)]).toEqual([where, bytes]);
   await close();

@@ -202,7 +202,7 @@ export class HealReports {
   private drivesOf({ set, hintStore, slots }: ManagedSet): DriveReport[] {
     const { jobs, clock } = this.options;
     const awaitsRebuild = (position: number): boolean =>
-      slots[position]?.remote === null && slots[position].isIncomplete;
+      slots[position]?.remote === null && slots[position].isRebuilding;
     const isListed = ({ position, keys, isIncomplete }: HintFacts): boolean =>
       keys > 0 || isIncomplete || awaitsRebuild(position) || !isOnline(set.drives[position] ?? null);
 

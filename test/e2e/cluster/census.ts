@@ -60,7 +60,7 @@ async function heldBy(drive: Drive, path: string): Promise<string> {
   const state = await drive.read(key);
   if (!state.ok) return `!${state.error.code}`;
   if (state.value.prev !== null) return "!in doubt";
-  if (state.value.isIncomplete === true) return "!not rebuilt";
+  if (state.value.isRebuilding === true) return "!not rebuilt";
   if (state.value.meta === null) return "";
   const meta = XlMeta.decode(state.value.meta);
   const words: unknown[] = [];

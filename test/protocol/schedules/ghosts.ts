@@ -75,7 +75,7 @@ function poolsOf(world: World, states: readonly KeyState[]): KeyState[][] {
 /** Equal for drives that a reader cannot tell apart. Stamps matter only beside a doubt or a new drive. */
 function traitsOf(states: readonly KeyState[]): string[] {
   const doubts = states.filter(({ prev }) => prev !== null);
-  const isPlain = doubts.length === 0 && states.every(({ isIncomplete }) => isIncomplete !== true);
+  const isPlain = doubts.length === 0 && states.every(({ isRebuilding }) => isRebuilding !== true);
   if (isPlain) return states.map(({ meta }) => decode(meta).text);
 
   // Of a promise it only matters which doubts it covers.
@@ -103,8 +103,8 @@ function productOf<T>(lists: readonly (readonly T[])[]): T[][] {
 
 /** Returns no reading if these drives give no verdict. */
 function read({ size, shape }: World, responses: States): KeyReading[] {
-  const rebuilding = new Set(responses.keys().filter((position) => responses[position]?.isIncomplete === true));
-  const states = responses.map((state) => (state?.isIncomplete === true && state.meta === null ? undefined : state));
+  const rebuilding = new Set(responses.keys().filter((position) => responses[position]?.isRebuilding === true));
+  const states = responses.map((state) => (state?.isRebuilding === true && state.meta === null ? undefined : state));
 
   try {
     return [reconcileKey({ size, dataShards: shape.data, rebuilding }, KEY, states, null).reading];

@@ -19,8 +19,8 @@ export class Lemmas {
     for (const [drive, state] of states.entries()) this.checkMeanings(drive, state);
     for (const { copy } of sightings) if (copy !== null) this.read.add(copy.written).add(copy.changed);
 
-    const { gone, acknowledged, mostHolders, size, hasLostDrive } = this.world;
-    if (!gone.isDisjointFrom(this.read)) this.broken ??= "a write was read, and its writer took it for gone";
+    const { aborted, acknowledged, mostHolders, size, hasLostDrive } = this.world;
+    if (!aborted.isDisjointFrom(this.read)) this.broken ??= "a write was read, and its writer considered it aborted";
 
     // A resolver counts a replaced drive for the write.
     const needed = majorityOf(size) - (hasLostDrive ? 1 : 0);

@@ -69,7 +69,7 @@ const CONSTANT_PARTS = {
 
 export class MemoryDrive {
   /** It has replaced another drive, and has not been rebuilt yet. */
-  isIncomplete = false;
+  isRebuilding = false;
   /** The stamps that it has accepted and not rolled back. */
   readonly held = new Set<Stamp>();
 
@@ -117,13 +117,13 @@ export class MemoryDrive {
   }
 
   private marked(state: KeyState): KeyState {
-    return this.isIncomplete ? { ...state, isIncomplete: true } : state;
+    return this.isRebuilding ? { ...state, isRebuilding: true } : state;
   }
 
   async call(kind: CallKind, given: readonly unknown[]): Promise<DriveOutcome<unknown>> {
     if (kind === "doubts") return good(this.writes.doubts(KEY));
 
-    const refusal = kind === "commit" && this.isIncomplete ? refusalDuringRebuild("", given[2] as CommitTerms) : null;
+    const refusal = kind === "commit" && this.isRebuilding ? refusalDuringRebuild("", given[2] as CommitTerms) : null;
     if (refusal !== null) return bad(refusal);
     if (kind === "read") return good(this.state);
 

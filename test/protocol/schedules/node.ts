@@ -148,7 +148,7 @@ export class Node {
     const { world, clock } = this;
     const rng: Rng = { next: () => 0.5, fill: (bytes) => bytes.fill(1), uuid: () => world.uuid() };
     const debug = (_event: string, fields: LogFields = {}): void => {
-      if (fields["writeOutcome"] === "gone") world.gone.add(BigInt(String(fields["stamp"])));
+      if (fields["writeOutcome"] === "aborted") world.aborted.add(BigInt(String(fields["stamp"])));
     };
 
     const resources: Partial<SetResources> = {

@@ -120,7 +120,7 @@ export class Play {
   /** A rebuild may go on for hours after it has passed the key, so only a patch may wait for its end (S7). */
   private endRebuild(): void {
     const { world } = this;
-    const drive = this.states.findIndex(({ isIncomplete }) => isIncomplete);
+    const drive = this.states.findIndex(({ isRebuilding }) => isRebuilding);
     if (drive < 0) return;
 
     const turn: Turn = { ...TURN_DEFAULTS, kind: "resolve", drive, fates: {} };
@@ -136,7 +136,7 @@ export class Play {
     const { world } = this;
     const turn: Turn = { ...TURN_DEFAULTS, kind: "heal", drive: pool * world.size, fates: {} };
     const isDue = (): boolean =>
-      world.inPool(pool, this.states).some(({ prev, isIncomplete }) => prev !== null || isIncomplete === true);
+      world.inPool(pool, this.states).some(({ prev, isRebuilding }) => prev !== null || isRebuilding === true);
 
     for (let n = 0; n < HEALS_MAX && isDue(); n++) this.take(turn);
     if (!world.hasLostDrive) return;

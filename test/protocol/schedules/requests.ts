@@ -144,7 +144,7 @@ function chooseSet({ pools }: Node, pool: number): ErasureSet {
 /** A plain removal guesses the key's state from a drive of its own node, before its first wait. */
 function withLocalDrive<T>(set: ErasureSet, position: number, state: KeyState, begin: () => T): T {
   // A drive under rebuild has no quick path.
-  if (state.isIncomplete === true) return begin();
+  if (state.isRebuilding === true) return begin();
   Object.assign(set, { byNode: [position, ...set.byNode.filter((other) => other !== position)] });
 
   const own = set.drives[position] as { local: unknown };
@@ -259,14 +259,14 @@ export async function performChore(node: Node, chore: Chore, { drive, pick }: Tu
  * ends with this key.
  */
 async function heal({ pools, world, failures }: Node, set: ErasureSet, isLastKey: boolean): Promise<void> {
-  const replaced = world.drives.findIndex(({ isIncomplete }) => isIncomplete);
+  const replaced = world.drives.findIndex(({ isRebuilding }) => isRebuilding);
   const isRebuild = replaced >= 0 && world.poolOf(replaced) === set.poolIndex && !world.isPassed;
   const failuresBefore = failures.length;
   const { isUndecided, lacking } = await healKey(set, KEY, pools.locks, { deep: false, isRebuild });
 
   const isMissed = (index: number): boolean =>
     lacking.includes(index % set.size) || failures.includes(index, failuresBefore);
-  const isBehind = world.drives.some(({ isIncomplete }, index) => isIncomplete && isMissed(index));
+  const isBehind = world.drives.some(({ isRebuilding }, index) => isRebuilding && isMissed(index));
   if (isRebuild && !isUndecided && !isBehind) world.isPassed = true;
   if (isLastKey) world.endRebuild();
 }

@@ -57,7 +57,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put rest=........xxxx....
     resolve
     resume`,
-  "a removal that took effect is not taken for gone because of a later write of its id": `2+1
+  "a removal that took effect is not taken for aborted because of a later write of its id": `2+1
     put rest=..x
     remove commit1=.xt fence2=.hh
     put-if
@@ -89,11 +89,11 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     put commit1=..x
     remove commit1=.hx
     resolve`,
-  "a short write is not gone while a resolver can roll it forward": `2+2
+  "a write without a quorum is not aborted while a resolver can roll it forward": `2+2
     put
     tag commit1=..tt rollBack1=xx..
     resolve rest=...x`,
-  "a removal is not gone if a later resolver has settled it": `2+1
+  "a removal is not aborted if a later resolver has settled it": `2+1
     put
     remove-if commit1=.tt fence1=h..
     resolve rest=..x
@@ -110,7 +110,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove drive=1 commit1=..xx rollBack1=.x.. commit2=hhhh
     resolve rest=...x
     resume pick=1`,
-  "a removal is not gone because of drives that got its id only later": `4+2
+  "a removal is not aborted because of drives that got its id only later": `4+2
     put rest=....xx
     remove-if commit1=xxt... fence1=....hh
     resolve rest=..x...
@@ -330,7 +330,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     evict
     evict drive=1
     resume`,
-  "a precommitted write is not found short": `3+2
+  "a precommitted write is not found to lack a quorum": `3+2
     put
     put commit1=...hh
     resolve rest=....x settle1=.hhhh`,
@@ -545,7 +545,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove drive=1 commit1=...x
     replace
     resume`,
-  "a write is not gone if the loss of one witness opens it again": `2+2
+  "a write is not aborted if the loss of one witness makes it undecided again": `2+2
     put commit1=...x
     put-version commit1=..x.
     fence
@@ -585,7 +585,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag commit1=...tt fence2=...xx precommit1=...xx settle1=xx.xx
     put-version drive=5
     replace drive=2`,
-  "a put in the other pool does not overlook a tag that the loss of a drive leaves open": `3+2 pools=2
+  "a put in the other pool does not overlook a tag that the loss of a drive leaves undecided": `3+2 pools=2
     put
     tag commit1=hh........
     resolve rest=xx........ precommit1=xxx.......
@@ -609,7 +609,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove commit1=...xxxxh........
     fence
     replace pick=1 drive=3`,
-  "a tag is not gone because of a drive that has stood in for it, and is rebuilt by now": `2+2
+  "a tag is not aborted because of a drive that has stood in for it, and is rebuilt by now": `2+2
     put rest=x...
     replace drive=2
     tag rollBack1=.x.h
@@ -659,7 +659,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     replace pick=1
     heal
     resume rest=.xx...`,
-  "a tag is not gone because of a drive that was replaced after its read": `2+2
+  "a tag is not aborted because of a drive that was replaced after its read": `2+2
     put rest=x...
     tag read1=...h
     replace drive=2
@@ -711,7 +711,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     replace
     heal
     resume`,
-  "a write that stays because of a lost drive is not gone for its writer": `2+2
+  "a write that stays because of a lost drive is not aborted for its writer": `2+2
     put rest=x...
     replace drive=2
     tag rollBack1=hhhh
@@ -820,7 +820,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     mark settle1=xx....
     remove rest=xx.... settle1=xxffff
     resolve rest=....xx`,
-  "a patch that is gone does not return from its last holder": `2+2
+  "a patch that is aborted does not return from its last holder": `2+2
     put
     tag commit1=.ttt read1=.... rest=x...
     replace drive=1
@@ -835,7 +835,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     forget drive=2
     resolve
     resume`,
-  "a removal is not gone by drives that may look as before again": `3+3 hosts=3
+  "a removal is not aborted by drives that may look as before again": `3+3 hosts=3
     put
     remove commit1=...xxh
     put-version rest=.xx...
@@ -844,7 +844,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     forget drive=4
     forget drive=5
     resolve rest=x..x..`,
-  "a patch is not gone by drives that may look as before again": `3+3 hosts=3
+  "a patch is not aborted by drives that may look as before again": `3+3 hosts=3
     put
     tag commit1=...xxh
     put-version rest=.xx...
@@ -853,7 +853,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     forget drive=4
     forget drive=5
     resolve rest=x..x..`,
-  "a removal that is gone does not return when a machine is replaced": `3+3 hosts=3
+  "a removal that is aborted does not return when a machine is replaced": `3+3 hosts=3
     put
     remove commit1=...xxh
     put-version rest=.xx...
@@ -884,7 +884,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     tag pick=1 commit1=.xx... settle1=ffffff
     resume commit1=h..hhh
     resolve`,
-  "an empty object is not gone by drives that a heal has made final": `12+4 empty=1
+  "an empty object is not aborted by drives that a heal has made final": `12+4 empty=1
     put
     tag commit1=..........xxxxxx
     put-if commit1=hhhhhhhhhhhhhhhh
@@ -939,7 +939,7 @@ export const SCRIPTS: Readonly<Record<string, string>> = {
     remove-plainly drive=1 commit1=....xx settle1=.xx.xx
     put-version rest=.xx...
     resolve`,
-  "a tag is not gone by a drive that has stood in for it and moved on": `2+2
+  "a tag is not aborted by a drive that has stood in for it and moved on": `2+2
     put commit1=x...
     replace drive=1
     tag drive=2 rollBack1=xxxx fence1=hhhh

@@ -26,8 +26,8 @@ test("the lemmas learn which attempts were given up, and which were acknowledged
   const play = new Play(shape);
   for (const turn of turns) await outsideMicrotasks(() => play.take(turn));
 
-  const { gone, acknowledged, mostHolders } = play.world;
-  expect(gone.size).toBe(1);
+  const { aborted, acknowledged, mostHolders } = play.world;
+  expect(aborted.size).toBe(1);
   expect([...acknowledged].map((stamp) => mostHolders.get(stamp))).toEqual([4, 4]);
 });
 

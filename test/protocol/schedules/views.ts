@@ -66,8 +66,8 @@ function describeCopy({ id, content, written, tag, note, changed }: Copy): strin
 }
 
 /** All but the promise. README.md explains the form. */
-export function describeState({ stamp, meta, prev, fastQuorum, basis, isIncomplete }: KeyState): string {
-  const now = `${isIncomplete === true ? "new " : ""}${stamp}${decode(meta).text}`;
+export function describeState({ stamp, meta, prev, fastQuorum, basis, isRebuilding }: KeyState): string {
+  const now = `${isRebuilding === true ? "new " : ""}${stamp}${decode(meta).text}`;
   if (prev === null) return now;
 
   const terms = fastQuorum === PRECOMMITTED ? "precommitted" : fastQuorum || "";

@@ -31,7 +31,7 @@ export class World {
   readonly mostHolders = new Map<Stamp, number>();
   readonly acknowledged = new Set<Stamp>();
   /** The stamps of which their writers have concluded that they never take effect. */
-  readonly gone = new Set<Stamp>();
+  readonly aborted = new Set<Stamp>();
 
   private uuids = 0;
 
@@ -87,7 +87,7 @@ export class World {
   }
 
   endRebuild(): void {
-    if (this.isPassed) for (const drive of this.drives) drive.isIncomplete = false;
+    if (this.isPassed) for (const drive of this.drives) drive.isRebuilding = false;
   }
 
   /** An acknowledged write survives the loss of one drive, if the set has room for a spare shard (ADR 0057). */
@@ -102,7 +102,7 @@ export class World {
 
     for (const index of lost) {
       const drive = this.newDrive();
-      drive.isIncomplete = true;
+      drive.isRebuilding = true;
       this.drives[index] = drive;
     }
   }

@@ -2,7 +2,7 @@
  * What must hold: the two writes and all reads have one order that agrees with real time.
  *
  * `orders` is the set of those that are still possible, out of five: no write has taken effect, one of them, or both in
- * either order. A write that was told "gone" is in none, so its writer may try again. That retry is just another write.
+ * either order. A write that was told "aborted" is in none, so its writer may try again. The retry is another write.
  */
 
 #define NONE 0
@@ -16,7 +16,7 @@ byte ordersOfSlowRead; /* those that were possible at some time during the slow 
 
 #define RESULT(w) (writes[w].kind >= REMOVE_IF -> 0 : writes[w].stamp)
 #define VALUE(order) (order == NONE -> initial : RESULT((order - 1) % 2))
-#define MAY_FOLLOW(w, meta) (writes[w].hasBegun && writes[w].phase != GONE && \
+#define MAY_FOLLOW(w, meta) (writes[w].hasBegun && writes[w].phase != ABORTED && \
   (writes[w].kind == PUT || writes[w].kind == REMOVE || writes[w].basis == (meta)))
 
 /* A write that has begun may take effect now. */
@@ -53,7 +53,7 @@ inline recordHints() {
 
 /* The writer answers its client. */
 inline tell(outcome) {
-  printf("  the outcome of write %d is %d (2: committed, 3: gone)\n", WRITE.stamp, outcome);
+  printf("  the outcome of write %d is %d (2: committed, 3: aborted)\n", WRITE.stamp, outcome);
   extendOrders();
   own = (outcome == COMMITTED -> ORDERS_WITH(w) : 31 - ORDERS_WITH(w));
   keepOrders(own);

@@ -33,7 +33,7 @@
 #define IDLE 0
 #define SENT 1
 #define COMMITTED 2
-#define GONE 3
+#define ABORTED 3
 
 typedef Write {
   byte kind;
@@ -75,7 +75,7 @@ typedef KeyState {
   byte meta;
   unsigned doubt : 2;
   bit isRestored;  /* it may show an older state than before (R3) */
-  bit isIncomplete; /* the drive has replaced another, and its rebuild has not ended */
+  bit isRebuilding; /* the drive has replaced another, and its rebuild has not ended */
   byte prevStamp;
   byte prevMeta;
   byte promised
@@ -90,7 +90,7 @@ inline copyState(copy, original) {
   copy.meta = original.meta;
   copy.doubt = original.doubt;
   copy.isRestored = original.isRestored;
-  copy.isIncomplete = original.isIncomplete;
+  copy.isRebuilding = original.isRebuilding;
   copy.prevStamp = (original.doubt -> original.prevStamp : 0);
   copy.prevMeta = (original.doubt -> original.prevMeta : 0);
   copy.promised = original.promised
@@ -236,7 +236,7 @@ inline crash() {
 /* D3 fence, with the stamp f. The response also says what the drive remembers of the write. */
 #define MAY_FENCE (f > D.fenced && f > D.last)
 #define IS_HELD (S.stamp == WRITE.stamp || (S.doubt && S.prevStamp == WRITE.stamp) || D.past[w] == HELD)
-#define IS_FORGOTTEN (S.isIncomplete || (WRITE.stamp <= D.forgotten && RULE(forgotten_is_unknown)))
+#define IS_FORGOTTEN (S.isRebuilding || (WRITE.stamp <= D.forgotten && RULE(forgotten_is_unknown)))
 #define PAST (IS_HELD -> HELD : (IS_FORGOTTEN -> UNKNOWN : D.past[w]))
 
 inline fence() {

@@ -11,7 +11,7 @@ hidden byte replaces, rebuilding, hints, without;
 hidden byte d, w, f, slot, some, knowsVotes;
 /* Scratch values. */
 hidden byte i, j, writer, own, found, evidence, agreeing, notFast, notPrecommitted;
-hidden byte isCommitted, isShort, isGone, isUseful, isPruned;
+hidden byte isCommitted, lacksQuorum, isAborted, isUseful, isPruned;
 
 #define NO_ROUND 255
 #define READ 254
@@ -77,7 +77,7 @@ inline checkState() {
 
 inline printDrives() {
   for (d : 0 .. N - 1) {
-    printf("  [%d@%d ?%d/%d p%d]%c", S.meta, S.stamp, S.doubt, S.prevMeta, S.promised, (S.isIncomplete -> '*' : ' '))
+    printf("  [%d@%d ?%d/%d p%d]%c", S.meta, S.stamp, S.doubt, S.prevMeta, S.promised, (S.isRebuilding -> '*' : ' '))
   }
   printf("\n")
 }
@@ -88,7 +88,7 @@ inline start() {
     S.meta = (d >= chosen -> OLD : 0);
     S.stamp = S.meta;
     S.promised = S.meta;
-    S.isIncomplete = d >= N - rebuilding;
+    S.isRebuilding = d >= N - rebuilding;
     D.directories = DIRECTORY(S.meta);
     D.isSlow = d >= offered && d < offered + late
   }

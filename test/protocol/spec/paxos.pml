@@ -38,7 +38,7 @@ inline deliver() {
 
 inline concludeAbort() {
   if
-  :: ROUND.isOfWriter && WRITE.phase == SENT -> tell(GONE)
+  :: ROUND.isOfWriter && WRITE.phase == SENT -> tell(ABORTED)
   :: else
   fi;
   send(UNDO, ALL, 0)
@@ -59,10 +59,10 @@ inline decide() {
   judgeShort(true);
   knowsVotes = true;
 
-  isGone = false;
+  isAborted = false;
   agreeing = 0;
   for (i : 0 .. N - 1) {
-    isGone = isGone || (seen[i].isThere && seen[i].past == UNDONE);
+    isAborted = isAborted || (seen[i].isThere && seen[i].past == UNDONE);
     found = seen[i].past != UNKNOWN || !RULE(abort_voters_remember);
     agreeing = agreeing + (seen[i].isFenced && !seen[i].votesForAbort && found)
   }
@@ -71,10 +71,10 @@ inline decide() {
   if
   :: isCommitted && ROUND.isOfWriter && WRITE.phase == SENT -> isUseful = true; tell(COMMITTED)
   :: verdict == COMMITTED -> conclude()
-  :: isGone -> concludeAbort()
-  :: isShort -> own = MAJORITY; send(ABORT, ALL, own)
-  :: verdict == OPEN && CAN_COMMIT && agreeing >= HALF -> sendForward()
-  :: verdict == SHORT || (HAS_HEARD_ALL && holders < QUORUM) -> send(ROLL_BACK, ALL, 0)
+  :: isAborted -> concludeAbort()
+  :: lacksQuorum -> own = MAJORITY; send(ABORT, ALL, own)
+  :: verdict == UNDECIDED && CAN_COMMIT && agreeing >= HALF -> sendForward()
+  :: verdict == NO_QUORUM || (HAS_HEARD_ALL && holders < QUORUM) -> send(ROLL_BACK, ALL, 0)
   :: else
   fi;
   assertProgress()

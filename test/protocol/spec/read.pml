@@ -6,7 +6,7 @@ hidden Response seen[N];
 /* ---- what one drive's state proves about the write w, which another drive has in doubt */
 
 #define SETTLED 1
-#define REPLACED 2
+#define SUPERSEDED 2
 #define TAKEN 3
 #define ABSENT 4
 #define NOT 5
@@ -14,7 +14,7 @@ hidden Response seen[N];
 
 /*
  * E1 settled: stamps are forgotten, so the version itself is evidence too, unless it is in doubt.
- * E2 replaced: a later put or patch makes the write moot. That does not say whether it was committed.
+ * E2 superseded: a later put or patch makes the write moot. That does not say whether it was committed.
  * E3 absent: a drive without the version may have settled its removal.
  * E4 inconclusive: a replaced drive may have had the write.
  */
@@ -27,8 +27,8 @@ inline evidenceOf(shown) {
   :: SETTLED_STAMP(shown) == WRITE.stamp -> evidence = SETTLED
   :: found && (own == WRITE.stamp || VERSION(own) == WRITE.stamp) -> evidence = SETTLED
   :: found && (VERSION(own) == VERSION(WRITE.stamp) -> own : VERSION(own)) > WRITE.stamp ->
-    evidence = (RULE(replaced_is_not_settled) -> REPLACED : SETTLED)
-  :: shown.isIncomplete && RULE(replaced_is_inconclusive) -> evidence = INCONCLUSIVE
+    evidence = (RULE(superseded_is_not_settled) -> SUPERSEDED : SETTLED)
+  :: shown.isRebuilding && RULE(replaced_is_inconclusive) -> evidence = INCONCLUSIVE
   :: IS_REMOVAL && own == 0 && RULE(absence_counts) -> evidence = ABSENT
   :: else -> evidence = NOT
   fi
@@ -36,19 +36,19 @@ inline evidenceOf(shown) {
 
 /* ---- T1 tally. A write is chosen by F drives that took it from its writer, or by W precommits under one fence. */
 
-hidden byte settled, replaced, taken, fromWriter, precommitted, absent, lacking, verdict;
+hidden byte settled, superseded, taken, fromWriter, precommitted, absent, lacking, verdict;
 
-#define OPEN 0
-#define SHORT 1
+#define UNDECIDED 0
+#define NO_QUORUM 1
 /* and COMMITTED */
 
 inline clearTally() {
-  settled = 0; replaced = 0; taken = 0; fromWriter = 0; precommitted = 0; absent = 0; lacking = 0
+  settled = 0; superseded = 0; taken = 0; fromWriter = 0; precommitted = 0; absent = 0; lacking = 0
 }
 
 inline count(shown) {
   settled = settled + (evidence == SETTLED);
-  replaced = replaced + (evidence == REPLACED);
+  superseded = superseded + (evidence == SUPERSEDED);
   absent = absent + (evidence == ABSENT);
   lacking = lacking + (evidence == NOT);
 
@@ -63,8 +63,8 @@ inline count(shown) {
 inline tally() {
   if
   :: settled > 0 || fromWriter >= KNOWN_F -> verdict = COMMITTED
-  :: replaced > 0 || (lacking > N - KNOWN_F && lacking + taken - precommitted > N - QUORUM) -> verdict = SHORT
-  :: else -> verdict = OPEN
+  :: superseded > 0 || (lacking > N - KNOWN_F && lacking + taken - precommitted > N - QUORUM) -> verdict = NO_QUORUM
+  :: else -> verdict = UNDECIDED
   fi
 }
 
@@ -90,17 +90,17 @@ inline judgeDoubt() {
   fromWriter = fromWriter + (RULE(reader_skips_absent) -> 0 : absent);
   tally();
 
-  answer = (verdict == OPEN -> NO_ANSWER : 0);
-  disregarded = disregarded | ((verdict == SHORT) << w);
+  answer = (verdict == UNDECIDED -> NO_ANSWER : 0);
+  disregarded = disregarded | ((verdict == NO_QUORUM) << w);
   for (i : 0 .. N - 1) {
     if
-    :: verdict == SHORT && HAS_IN_DOUBT(V) -> V.stamp = V.prevStamp; V.meta = V.prevMeta; V.doubt = 0
+    :: verdict == NO_QUORUM && HAS_IN_DOUBT(V) -> V.stamp = V.prevStamp; V.meta = V.prevMeta; V.doubt = 0
     :: else
     fi
   }
 }
 
-/* R1 doubts, newest first: a committed write counts, for a short one the state before it. An open one has no answer. */
+/* R1 doubts, newest first: a committed write counts, one with no quorum is undone, an undecided one has no answer. */
 inline judgeDoubts() {
   disregarded = 0;
   for (j : 0 .. 1) {
@@ -127,7 +127,7 @@ inline applyHints() {
   for (i : 0 .. N - 1) {
     V.meta = (MISSED_REMOVAL(0) || MISSED_REMOVAL(1) -> 0 : V.meta);
     behind = behind | ((HAS_HINT(0) || HAS_HINT(1)) << i);
-    found = found || !(HAS(behind, i) || drives[i].state.isIncomplete)
+    found = found || !(HAS(behind, i) || drives[i].state.isRebuilding)
   }
   behind = (found && responded < N -> behind : 0)
 }
@@ -141,7 +141,7 @@ inline judgeLoss() {
   for (i : 0 .. N - 1) {
     if
     :: seen[i].isThere && !HOLDS_VERSION && !HAS(behind, i) && RULE(leftover_is_not_lost) ->
-      found = found && (R.isIncomplete -> R.stamp : MAX(R.stamp, R.promised)) <= version
+      found = found && (R.isRebuilding -> R.stamp : MAX(R.stamp, R.promised)) <= version
     :: else
     fi
   }
@@ -160,7 +160,7 @@ inline countCopies() {
     :: HOLDS_VERSION ->
       copies++;
       trusted = trusted + !HAS(behind, i);
-      complete = complete + !R.isIncomplete;
+      complete = complete + !R.isRebuilding;
       own = MAX(own, V.meta)
     :: else
     fi
@@ -201,11 +201,11 @@ inline mergeVersions() {
 inline reconcile() {
   responded = 0; incomplete = 0; blank = 0;
   for (i : 0 .. N - 1) {
-    found = seen[i].isThere && R.isIncomplete && R.meta == 0;
+    found = seen[i].isThere && R.isRebuilding && R.meta == 0;
     blank = blank + found;
     seen[i].isThere = seen[i].isThere && !found;
     if
-    :: seen[i].isThere -> responded++; incomplete = incomplete + R.isIncomplete; copyState(V, R)
+    :: seen[i].isThere -> responded++; incomplete = incomplete + R.isRebuilding; copyState(V, R)
     :: else -> V.stamp = 0; V.meta = 0; V.doubt = 0
     fi
   }

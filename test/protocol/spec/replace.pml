@@ -3,7 +3,7 @@
 /* The exchange outlasts every call to the drive, and every writer's trust in its responses. */
 inline replace() {
   S.stamp = 0; S.meta = 0; S.doubt = 0; S.promised = 0; S.isRestored = false;
-  S.isIncomplete = true;
+  S.isRebuilding = true;
   sync();
 
   D.fenced = 0; D.last = 0; D.forgotten = 0; D.calls = 0; D.forwards = 0;
@@ -28,7 +28,7 @@ inline heal() {
   version = 0;
   isAble = false;
   for (i : 0 .. N - 1) {
-    isAble = isAble || (seen[i].isThere && R.isIncomplete);
+    isAble = isAble || (seen[i].isThere && R.isRebuilding);
     version = (seen[i].isThere -> MAX(version, MAX(R.stamp, R.promised)) : version)
   }
   for (w : 0 .. 1) { version = (isVariant && WRITE.phase != IDLE -> MAX(version, WRITE.stamp) : version) }
@@ -55,7 +55,7 @@ inline heal() {
 }
 
 inline endRebuild() {
-  S.isIncomplete = false;
+  S.isRebuilding = false;
   rebuild = NO_REBUILD;
-  for (d : 0 .. N - 1) { rebuild = (S.isIncomplete -> PAST_KEY : rebuild) }
+  for (d : 0 .. N - 1) { rebuild = (S.isRebuilding -> PAST_KEY : rebuild) }
 }

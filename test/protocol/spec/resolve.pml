@@ -25,7 +25,7 @@ inline mayRollForward() {
   isAble = isAble && !R.doubt && R.stamp < WRITE.stamp && !LACKS(R.meta)
 }
 
-/* S1 verdict: only drives that have promised count, but any drive can show that the write is settled or replaced. */
+/* S1 verdict: only drives that have promised count, but any drive can show the write settled or superseded. */
 inline evaluate() {
   clearTally();
   targets = 0;
@@ -33,7 +33,7 @@ inline evaluate() {
   for (i : 0 .. N - 1) {
     evidenceOf(R);
     if
-    :: seen[i].isThere && (evidence <= REPLACED || (seen[i].isFenced && !HAS_RIVAL)) ->
+    :: seen[i].isThere && (evidence <= SUPERSEDED || (seen[i].isFenced && !HAS_RIVAL)) ->
       count(R);
       targets = targets | ((evidence >= NOT) << i);
       lost = lost | ((evidence == INCONCLUSIVE) << i)
@@ -53,7 +53,7 @@ inline evaluate() {
   survivors = holders;
   overlap = holders + SIZE(targets);
   for (i : 0 .. N - 1) {
-    found = seen[i].isFenced && R.isIncomplete;
+    found = seen[i].isFenced && R.isRebuilding;
     survivors = survivors - (found && HAS_IN_DOUBT(R));
     overlap = overlap - (found && (HAS_IN_DOUBT(R) || HAS(targets, i)))
   }
@@ -65,11 +65,11 @@ inline evaluate() {
  * S5 survivors: a replaced drive has forgotten what it took before, so it must not be the only overlap with another
  * write. It also keeps no evidence of a removal, so S7 must later find enough other holders. survivorsNeeded.
  */
-#define MAY_MISS_RIVAL ((!HAS_HEARD_ALL || verdict != OPEN) && RULE(replaced_is_no_overlap))
+#define MAY_MISS_RIVAL ((!HAS_HEARD_ALL || verdict != UNDECIDED) && RULE(replaced_is_no_overlap))
 #define SURVIVORS_NEEDED (MAY_MISS_RIVAL -> HALF : (IS_REMOVAL && RULE(removal_needs_survivors) -> QUORUM - 1 : 0))
 #define OVERLAPS (overlap >= SURVIVORS_NEEDED)
 
-#define CAN_COMMIT (replaced == 0 && holders >= SOURCES && holders + SIZE(targets) >= QUORUM && OVERLAPS)
+#define CAN_COMMIT (superseded == 0 && holders >= SOURCES && holders + SIZE(targets) >= QUORUM && OVERLAPS)
 
 /*
  * S5 precommit: W drives record the write under this fence. Drives without the version count for its removal, but not
@@ -90,7 +90,7 @@ inline sendPrecommit() {
 /* A precommit from a drive under rebuild counts only if it leaves room for the survivors that are still needed. */
 inline countSurvivor() {
   if
-  :: S.isIncomplete -> isDone = ROUND.needed > ROUND.survivors
+  :: S.isRebuilding -> isDone = ROUND.needed > ROUND.survivors
   :: else -> ROUND.survivors--
   fi
 }
@@ -101,7 +101,7 @@ inline sendForward() {
 
   /* Survivors are counted only if W precommits can include too few. Otherwise the count would only add states. */
   own = 0;
-  for (i : 0 .. N - 1) { own = own + drives[i].state.isIncomplete }
+  for (i : 0 .. N - 1) { own = own + drives[i].state.isRebuilding }
   ROUND.survivors = (QUORUM - own < SURVIVORS_NEEDED -> MAX(0, SURVIVORS_NEEDED - absent) : 0);
 
   own = MAX(0, QUORUM - holders);
@@ -116,11 +116,11 @@ inline sendForward() {
   fi
 }
 
-/* A drive that has the other write in doubt becomes free, unless that write is open and lacks its quorum too. */
+/* A drive that has the other write in doubt becomes free, unless that write is undecided and lacks W holders. */
 inline judgeOther() {
   w = 1 - w;
   evaluate();
-  isOtherStuck = verdict == OPEN && holders < QUORUM;
+  isOtherStuck = verdict == UNDECIDED && holders < QUORUM;
   w = 1 - w
 }
 
@@ -128,7 +128,7 @@ inline judgeOther() {
 #define EXCLUDES_RIVALS ((IS_REMOVAL && RULE(survivors_exclude_rivals) -> survivors : holders) >= SPARE_MAJORITY - 1)
 
 /*
- * S7 after a loss: the write is open only because of a replaced drive. That counts for it if it lacks the version.
+ * S7 after a loss: the write is undecided only because of a replaced drive. That drive counts if it lacks the version.
  * Otherwise it must take the write, and if it never can, the write is rolled back. A patch that the drive does not take
  * is left to the rebuild, whose end would turn the drive against it.
  */

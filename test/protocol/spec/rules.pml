@@ -16,7 +16,7 @@
 
 #define version_is_evidence 10        /* E1 */
 #define rival_is_no_evidence 11       /* E1 */
-#define replaced_is_not_settled 12    /* E2 */
+#define superseded_is_not_settled 12  /* E2 */
 #define absence_counts 13             /* E3 */
 #define forwarded_are_not_fast 14     /* T1 */
 #define precommits_are_not_short 15   /* T1 */
@@ -30,7 +30,7 @@
 #define removal_needs_credit 21       /* W5 */
 #define only_keepers_are_against 22   /* W6 */
 #define witnesses_are_fenced 23       /* W6 */
-#define gone_is_beyond_help 24        /* W7 */
+#define aborted_lacks_sources 24      /* W7 */
 
 #define rival_first 25                /* S2 */
 #define target_has_nothing_newer 26   /* S4 */

@@ -14,13 +14,13 @@ inline deliver() {
 /* Enough drives have confirmed the round's call. Only a writer that takes its write back waits for a rollback. */
 inline proceed() {
   if
-  :: ROUND.call == ROLL_BACK -> tell(GONE)
+  :: ROUND.call == ROLL_BACK -> tell(ABORTED)
   :: ROUND.call == ROLL_FORWARD -> sendPrecommit()
   :: ROUND.call == PRECOMMIT -> conclude()
   fi
 }
 
-/* S6 the writer as resolver: it also knows which drives have refused. It may prefer to commit a short write. */
+/* S6 the writer as resolver: it also knows which drives have refused. It may prefer a precommit to a rollback. */
 inline resolve() {
   if
   :: HAS_REPLACED_DRIVES -> judgeOther()
@@ -30,8 +30,8 @@ inline resolve() {
   evaluate();
   if
   :: verdict == COMMITTED -> conclude()
-  :: CAN_COMMIT && (verdict == OPEN || !knowsVotes) -> sendForward()
-  :: verdict == SHORT || isShort -> send(ROLL_BACK, ALL, 0)
+  :: CAN_COMMIT && (verdict == UNDECIDED || !knowsVotes) -> sendForward()
+  :: verdict == NO_QUORUM || lacksQuorum -> send(ROLL_BACK, ALL, 0)
   :: HAS_HEARD_ALL -> decideAfterLoss()
   :: else
   fi
@@ -39,8 +39,8 @@ inline resolve() {
 
 inline decide() {
   isCommitted = false;
-  isShort = false;
-  isGone = false;
+  lacksQuorum = false;
+  isAborted = false;
   if
   :: ROUND.isOfWriter && WRITE.phase == SENT -> judgeCommitted(); judgeGone()
   :: else
@@ -48,7 +48,7 @@ inline decide() {
 
   if
   :: isCommitted -> isUseful = true; tell(COMMITTED)
-  :: isGone -> isUseful = true; tell(GONE)
+  :: isAborted -> isUseful = true; tell(ABORTED)
   :: else -> resolve(); assertProgress()
   fi
 }

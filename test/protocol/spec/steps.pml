@@ -94,7 +94,7 @@ inline offerOnDrive() {
   offer(FORGET, forgetsLeft > 0);
   offer(CRASH, crashesLeft > 0 && D.unsynced);
   offer(REPLACE, rebuild == BEFORE_LOSS && slowRound == NO_ROUND);
-  offer(END_REBUILD, rebuild == PAST_KEY && S.isIncomplete);
+  offer(END_REBUILD, rebuild == PAST_KEY && S.isRebuilding);
   offer(SLOW_RESPONSE, slowRound != NO_ROUND && D.isSlow && !D.slow.isThere && late > 1);
   offer(LAST_RESPONSE, slowRound != NO_ROUND && D.isSlow && !D.slow.isThere);
 

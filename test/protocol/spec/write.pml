@@ -65,13 +65,13 @@ inline sendCommit() {
 
 #define VOTE (knowsVotes -> drives[i].commits[w].fate : ON_ITS_WAY)
 
-/* W4 take back: if the write is short, and all drives that may have it give it back before any fence, it is gone. */
+/* W4 take back: a write with no quorum is aborted if all drives that may have it roll it back before any fence. */
 inline takeBack() {
   targets = 0;
   for (i : 0 .. N - 1) { targets = targets | ((VOTE == ACCEPTED || VOTE == ON_ITS_WAY) << i) }
 
   if
-  :: targets == 0 -> tell(GONE)
+  :: targets == 0 -> tell(ABORTED)
   :: else -> send(ROLL_BACK, targets, SIZE(targets))
   fi
 }
@@ -90,7 +90,7 @@ inline judgeCommitted() {
 #define KEEPS(meta) (meta != 0 && VERSION(meta) < WRITE.stamp)
 #define IS_KEEPER (!IS_REMOVAL || drives[i].commits[w].hadVersion || KEEPS(R.meta) || KEEPS(SETTLED_META(R)))
 
-/* W6 short: it has had neither F drives nor W precommits. A drive that lacks the version is not against its removal. */
+/* W6 no quorum: it had neither F drives nor W precommits. A drive that lacks the version is not against its removal. */
 inline judgeShort(countsAll) {
   notFast = 0;
   notPrecommitted = 0;
@@ -102,24 +102,24 @@ inline judgeShort(countsAll) {
     found = found && (seen[i].past == UNDONE || (HAS_IN_DOUBT(R) && R.doubt != PRECOMMITTED));
     notPrecommitted = notPrecommitted + (own || found)
   }
-  isShort = notFast > N - FAST_QUORUM && notPrecommitted > N - QUORUM + (!countsAll && RULE(spare_witness))
+  lacksQuorum = notFast > N - FAST_QUORUM && notPrecommitted > N - QUORUM + (!countsAll && RULE(spare_witness))
 }
 
 /* A replaced drive may have stood in for a patch (S7), whose holders have forgotten it. Rebuilt, it says "never". */
 inline distrustStandIns() {
   found = false;
-  for (i : 0 .. N - 1) { found = found || (seen[i].isThere && seen[i].past == UNKNOWN && !R.isIncomplete) }
+  for (i : 0 .. N - 1) { found = found || (seen[i].isThere && seen[i].past == UNKNOWN && !R.isRebuilding) }
   for (i : 0 .. N - 1) {
     own = found && WRITE.kind == PATCH && seen[i].past != HELD && RULE(stand_in_is_no_witness);
     seen[i].past = (own -> UNKNOWN : seen[i].past)
   }
 }
 
-/* W7 gone: it is short for good, by final witnesses that have moved on and one to spare, or it lacks sources. */
+/* W7 aborted: it has no quorum by final witnesses that have moved on, with one to spare, or it lacks sources. */
 inline judgeGone() {
   distrustStandIns();
   judgeShort(false);
-  isGone = isShort;
+  isAborted = lacksQuorum;
   judgeShort(true);
 
   own = 0;
@@ -131,5 +131,5 @@ inline judgeGone() {
     isAble = SETTLED_META(R) != 0 || (R.meta != 0 && !RULE(doubt_keeps_nothing));
     holders = holders - (found && (!IS_REMOVAL || isAble))
   }
-  isGone = isGone || (isShort && (own == N || holders < SOURCES_MIN || !RULE(gone_is_beyond_help)))
+  isAborted = isAborted || (lacksQuorum && (own == N || holders < SOURCES_MIN || !RULE(aborted_lacks_sources)))
 }

@@ -181,7 +181,7 @@ test("a node that was frozen is not ready before it has all keys, even if none o
   at.all.node(4).thaw();
   await time.pass(1_500);
   expect(await at.health(4, "ready")).toBe(503);
-  const refusal = { ok: true, value: { accepted: false, reason: "prior", stamp: 0n } } as const;
+  const refusal = { ok: true, value: { accepted: false, reason: "precondition-failed", stamp: 0n } } as const;
   const commit = spyOn(await at.all.node(4).drive("/n4d2"), "commit").mockResolvedValue(refusal);
   await time.finish(replay.round(new AbortController().signal));
   expect(await at.health(4, "ready")).toBe(503);
@@ -320,7 +320,7 @@ test("a hint that could not be replayed is retried within a second", async () =>
   await at.start(4);
   let failures = 0;
   const drive = at.all.store(4).drives()[0] as Drive;
-  const refusal = { ok: true, value: { accepted: false, reason: "prior", stamp: 0n } } as const;
+  const refusal = { ok: true, value: { accepted: false, reason: "precondition-failed", stamp: 0n } } as const;
   const commit = spyOn(drive, "commit").mockImplementation(() => Promise.resolve(failures++).then(() => refusal));
   await at.all.time.run(() => failures >= KEYS.length, 10_000);
   commit.mockRestore();
@@ -333,7 +333,7 @@ test("a key whose replay was slow waits eight times as long for the next one", a
   await at.start(4);
   const { time } = at.all;
   const job = at.maintenance(1).healJobs.replay.jobs[0] as ReplayJob;
-  const refusal = { ok: true, value: { accepted: false, reason: "prior", stamp: 0n } } as const;
+  const refusal = { ok: true, value: { accepted: false, reason: "precondition-failed", stamp: 0n } } as const;
   const commit = spyOn(at.all.store(4).drives()[0] as Drive, "commit");
   commit.mockImplementation(() => job.set.clock.sleep(400).then(() => refusal));
   await time.pass(3_000);

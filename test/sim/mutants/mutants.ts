@@ -44,7 +44,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "restore-unsure",
     file: COMMIT,
-    find: 'verdict === "short" && !prefersPrecommit(plan, votes, holders)',
+    find: 'verdict === "no-quorum" && !prefersPrecommit(plan, votes, holders)',
     replace: "true",
     by: "test/sim/quorum-loss.test.ts",
     test: "",
@@ -98,8 +98,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "no-prior (write without CAS)",
     file: RULES,
-    find: 'if (prior !== null && prior !== state.stamp) return "prior";',
-    replace: 'if (prior !== null && prior < 0n) return "prior";',
+    find: 'if (prior !== null && prior !== state.stamp) return "precondition-failed";',
+    replace: 'if (prior !== null && prior < 0n) return "precondition-failed";',
     by: "test/unit/drive-contract/protocol.test.ts",
     test: "",
   },
@@ -234,8 +234,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a drive with a gap votes against what it lost",
     file: "src/store/erasure/protocol/doubts.ts",
-    find: 'if (state.isIncomplete === true) return "inconclusive";',
-    replace: 'if (state.isIncomplete === true && state.meta === null) return "inconclusive";',
+    find: 'if (state.isRebuilding === true) return "inconclusive";',
+    replace: 'if (state.isRebuilding === true && state.meta === null) return "inconclusive";',
     by: "test/sim/storage/log-repair.slow.ts",
     test: "a gap in its log does not vote",
   },

@@ -52,9 +52,9 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "precommit-not-kept",
     file: RULES,
-    find: 'PRECOMMITTED ? "there" : "mark"',
-    replace: 'PRECOMMITTED ? "there" : "there"',
-    test: "a precommitted write is not found short",
+    find: 'PRECOMMITTED ? "already-applied" : "record"',
+    replace: 'PRECOMMITTED ? "already-applied" : "already-applied"',
+    test: "a precommitted write is not found to lack a quorum",
   },
   {
     name: "precommit-not-fenced",
@@ -87,8 +87,8 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "one-later-patch",
     file: DOUBTS,
-    find: 'put.every(isOutlived)) return "replaced";',
-    replace: 'put.some(isOutlived)) return put.length > 1 ? "settled" : "replaced";',
+    find: 'put.every(isOutlived)) return "superseded";',
+    replace: 'put.some(isOutlived)) return put.length > 1 ? "settled" : "superseded";',
     test: "a later change of one version does not prove a patch of several",
   },
   {
@@ -137,9 +137,9 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "writer-abandons-holders",
     file: OUTCOME,
-    find: " && isBeyondHelp(hearing, bound)",
+    find: " && cannotRollForward(hearing, bound)",
     replace: "",
-    test: "a short write is not gone while a resolver can roll it forward",
+    test: "a write without a quorum is not aborted while a resolver can roll it forward",
   },
   {
     name: "writer-helps-from-few",
@@ -203,7 +203,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
     file: OUTCOME,
     find: "(one.isFenced ? !one.isHolder : isAgainst(proposal, one))",
     replace: "!one.isHolder",
-    test: "a removal is not gone if a later resolver has settled it",
+    test: "a removal is not aborted if a later resolver has settled it",
   },
   {
     name: "restored-needs-one-look",
@@ -271,9 +271,9 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "replaced-against-removal",
     file: DOUBTS,
-    find: 'if (state.isIncomplete === true) return "inconclusive";',
+    find: 'if (state.isRebuilding === true) return "inconclusive";',
     replace:
-      'if (state.isIncomplete) return isAgainstRemoval(versionsOf(state.meta), removed, stamp) ? "not" : "inconclusive";',
+      'if (state.isRebuilding) return isAgainstRemoval(versionsOf(state.meta), removed, stamp) ? "against" : "inconclusive";',
     test: "against a removal that it has lost",
   },
   {
@@ -293,7 +293,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "lost-drive-is-witness",
     file: OUTCOME,
-    find: " || state.isIncomplete === true",
+    find: " || state.isRebuilding === true",
     replace: "",
     test: "the successor of a holder",
   },
@@ -302,7 +302,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
     file: RESOLVE,
     find: "await precommit(set, resolving);\n  if (!votes",
     replace: "votes.taken;\n  if (!votes",
-    test: "not gone for its writer",
+    test: "not aborted for its writer",
   },
   {
     name: "precommit-only-for-spares",
@@ -371,7 +371,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "rebuild-distrusts-holders",
     file: "src/store/erasure/protocol/merge-versions.ts",
-    find: " && (isShort || !isOnlyReplacedMissing)",
+    find: " && (hasTooFewCopies || !isOnlyReplacedMissing)",
     replace: "",
     test: "whose holders have all missed a SETTLE",
   },
@@ -406,7 +406,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "open-doubt-is-awaited",
     file: RESOLVE,
-    find: 'other.verdict !== "open" ||',
+    find: 'other.verdict !== "undecided" ||',
     replace: "true ||",
     test: "a put and a removal do not wait",
   },
@@ -429,7 +429,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
     file: OUTCOME,
     find: "const ids = namedIn(changes);",
     replace: "const ids = namedIn(changes); if (ids.length === 0) return true;",
-    test: "an empty object is not gone",
+    test: "an empty object is not aborted",
   },
   {
     name: "heal-trusts-old-responses",
@@ -619,7 +619,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
     file: RULES,
     find: "return stamp > fenced && stamp > last;",
     replace: "return stamp > last;",
-    test: "a removal is not gone if a later resolver has settled it",
+    test: "a removal is not aborted if a later resolver has settled it",
   },
   {
     name: "undone-precommit-is-known",
@@ -640,7 +640,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
     file: DOUBTS,
     find: "Math.max(holdersMin(drives), ...copies)",
     replace: "Math.max(1, ...copies)",
-    test: "a patch that is gone does not return from its last holder",
+    test: "a patch that is aborted does not return from its last holder",
   },
   {
     name: "writer-needs-all-shards",
@@ -652,7 +652,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   {
     name: "writer-knows-no-more",
     file: RESOLVE,
-    find: " || writer?.isShort === true",
+    find: " || writer?.lacksQuorum === true",
     replace: "",
     test: "a writer rolls back what it never sent to the offline drives",
   },

@@ -190,7 +190,7 @@ for (const maker of DRIVE_MAKERS) {
 
     on("a prior that does not match is refused, one that matches is accepted", async (drive) => {
       await settled(drive, 10n, "old");
-      expect(await commit(drive, put(20n, "new"), 20n, { prior: 9n })).toBe("prior");
+      expect(await commit(drive, put(20n, "new"), 20n, { prior: 9n })).toBe("precondition-failed");
       expect(await commit(drive, put(21n, "new"), 21n, { prior: 10n })).toBe("accepted");
       expect(await commit(drive, put(5n, "n"), 5n, { prior: 0n, key: { bucket: "bucket", path: "other" } })).toBe(
         "accepted",
@@ -199,7 +199,7 @@ for (const maker of DRIVE_MAKERS) {
 
     for (const [reason, refused] of [
       ["doubt", (drive: Drive) => commit(drive, put(50n, "x"), 50n)],
-      ["prior", (drive: Drive) => commit(drive, put(50n, "x"), 50n, { settles: [20n], prior: 1n })],
+      ["precondition-failed", (drive: Drive) => commit(drive, put(50n, "x"), 50n, { settles: [20n], prior: 1n })],
       ["missing", (drive: Drive) => commit(drive, remove(crypto.randomUUID()), 50n, { settles: [20n] })],
     ] as const)
       on(`a refusal is permanent: the same stamp is refused again (${reason})`, async (drive) => {
@@ -359,7 +359,7 @@ for (const maker of DRIVE_MAKERS) {
       must(await drive.settle(KEY, 20n));
       await drive.flush();
 
-      expect(await commit(await reopen(), put(50n, "late"), 50n, { prior, promised })).toBe("prior");
+      expect(await commit(await reopen(), put(50n, "late"), 50n, { prior, promised })).toBe("precondition-failed");
     });
 
     on("a roll-forward is refused after a removal that found nothing", async (drive) => {

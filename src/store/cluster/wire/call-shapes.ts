@@ -148,7 +148,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   readNames: {
     number: 95,
     args: [record({ bucket: name, path: pathOrNone, after: text, limit: count, token: count })],
-    response: record({ names: list(text), isLast: flag, token: count, isIncomplete: optional(flag) }),
+    response: record({ names: list(text), isLast: flag, token: count, isRebuilding: optional(flag) }),
   },
   readWithChildren: {
     number: 33,

@@ -212,7 +212,7 @@ export const terms: Shape<CommitTerms> = shape(
 
 // ---- responses
 
-const REASONS = ["stale", "doubt", "prior", "missing"] as const;
+const REASONS = ["stale", "doubt", "precondition-failed", "missing"] as const;
 const ACCEPTED = { accepted: true } as const;
 
 export const commitResponse: Shape<CommitResponse> = shape(
@@ -237,11 +237,11 @@ export const commitResponse: Shape<CommitResponse> = shape(
 const metaOrNull = nullable(bytes);
 
 export const keyState: Shape<KeyState> = shape(
-  (to, { meta, stamp, prev, promised, isIncomplete = false, isRestored = false, fastQuorum = 0, basis = 0 }) => {
+  (to, { meta, stamp, prev, promised, isRebuilding = false, isRestored = false, fastQuorum = 0, basis = 0 }) => {
     metaOrNull.write(to, meta);
     to.int64(stamp);
     to.int64(promised);
-    to.bool(isIncomplete);
+    to.bool(isRebuilding);
     to.bool(isRestored);
     to.bool(prev !== null);
 
@@ -255,12 +255,12 @@ export const keyState: Shape<KeyState> = shape(
     const meta = metaOrNull.read(from);
     const stamp = from.int64();
     const promised = from.int64();
-    const isIncomplete = from.bool();
+    const isRebuilding = from.bool();
     const isRestored = from.bool();
 
     const prev = from.bool() ? { meta: metaOrNull.read(from), stamp: from.int64() } : null;
     let state: KeyState = { meta, stamp, prev, promised };
-    if (isIncomplete) state = { ...state, isIncomplete };
+    if (isRebuilding) state = { ...state, isRebuilding };
     if (isRestored) state = { ...state, isRestored };
     return prev === null ? state : withDoubtTerms(state, readFastQuorum(from), readBasis(from));
   },

@@ -16,8 +16,8 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import type { LockedKey } from "../write/change-version.ts";
 
 /**
- * `at`: the reading on which `copy` was committed. Throws Superseded if the source has changed or was fenced since, and
- * QuorumError.
+ * `at`: the reading on which `copy` was committed. Throws WriteConflict if the source has changed or was fenced since,
+ * and QuorumError.
  */
 export async function dropSource(
   { key, located, background }: LockedKey,

@@ -77,7 +77,7 @@ class Proof {
   private async namesBelowKey(key: ObjectPath): Promise<(readonly string[])[] | null> {
     const readings = await this.queryAll((drive) => drive.readWithChildren(key));
     const without = readings.filter(
-      ({ state }) => state.meta === null && !isInDoubt(state) && state.isIncomplete !== true,
+      ({ state }) => state.meta === null && !isInDoubt(state) && state.isRebuilding !== true,
     );
     if (without.length < this.majority) this.found ??= nameOf(key);
     return readings.some(({ hasMore }) => hasMore) ? null : readings.map(({ directories }) => directories);

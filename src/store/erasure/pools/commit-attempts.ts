@@ -6,7 +6,7 @@
 import type { Locks } from "#base/core/locks.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
-import { Rereads, Superseded } from "../protocol/write-on-read.ts";
+import { Rereads, WriteConflict } from "../protocol/write-on-read.ts";
 import type { LocatedKey } from "../read/locate.ts";
 import { healKey } from "../repair/heal-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -71,7 +71,7 @@ export class CommitAttempts implements Disposable {
 
   private async after(error: unknown): Promise<NextAttempt> {
     if (!(error instanceof QuorumError)) return { kind: "fail", error };
-    if (error instanceof Superseded && (await this.rereads.mayRetry(error))) return { kind: "reread" };
+    if (error instanceof WriteConflict && (await this.rereads.mayRetry(error))) return { kind: "reread" };
 
     if (error instanceof Underreplicated) {
       const isFinal = error === this.written || this.reencodings === REENCODINGS_MAX;

@@ -5,12 +5,12 @@ import { nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { versionName } from "../protocol/merge-versions.ts";
 import { headersIn } from "../protocol/other-pools.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
-import { Superseded } from "../protocol/write-on-read.ts";
+import { WriteConflict } from "../protocol/write-on-read.ts";
 import { isSameReading, type LocatedKey, readPools } from "../read/locate.ts";
 
 /**
  * Returns the result of `decide` for a writer's reading. A request that ends without a change (null, or an error) sends
- * no fence that would confirm the reading, so it rereads the pools. Throws Superseded if they have changed.
+ * no fence that would confirm the reading, so it rereads the pools. Throws WriteConflict if they have changed.
  */
 export async function decideOn<T>(
   host: Parameters<typeof whenDecided>[0],
@@ -48,6 +48,6 @@ function versionsOf({ pools }: LocatedKey): string {
 }
 
 /** Makes the writer read the key again. */
-export function changed(path: ObjectPath): Superseded {
-  return new Superseded(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
+export function changed(path: ObjectPath): WriteConflict {
+  return new WriteConflict(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
 }

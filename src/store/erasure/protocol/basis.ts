@@ -61,7 +61,7 @@ export async function checkBasis(
 function fencedViews(states: readonly KeyState[], fence: Stamp): readonly (readonly XlHeader[])[] {
   return states.flatMap((state) => {
     const found = readMeta(state.meta);
-    if (state.promised < fence || isInDoubt(state) || state.isIncomplete === true || found === "unreadable") return [];
+    if (state.promised < fence || isInDoubt(state) || state.isRebuilding === true || found === "unreadable") return [];
     return [found === "absent" ? [] : found.versions.map(({ header }) => header)];
   });
 }

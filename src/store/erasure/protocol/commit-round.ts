@@ -81,7 +81,7 @@ export class CommitRound implements GraceWaiter, Watched {
   private readonly reject: (error: unknown) => void;
 
   constructor(
-    private readonly place: RoundSet,
+    private readonly set: RoundSet,
     private readonly key: ObjectPath,
     private readonly rules: RoundRules,
   ) {
@@ -90,8 +90,8 @@ export class CommitRound implements GraceWaiter, Watched {
     this.resolve = resolve;
     this.reject = reject;
 
-    this.left = place.size;
-    for (let i = 0; i < place.size; i++) this.responses.push(null);
+    this.left = set.size;
+    for (let i = 0; i < set.size; i++) this.responses.push(null);
   }
 
   /** Sends COMMIT to the drive at a position. */
@@ -112,7 +112,7 @@ export class CommitRound implements GraceWaiter, Watched {
 
   /** Records a response that came from the drive itself. */
   onResponse(position: number, response: DriveOutcome<CommitResponse>): void {
-    const { responseCounts, isFailing } = this.place.lateness;
+    const { responseCounts, isFailing } = this.set.lateness;
     responseCounts[position] = (responseCounts[position] as number) + 1;
     isFailing[position] = !response.ok && (response.error.code === "NoSpace" || response.error.code === "ReadOnly");
     this.onResponded(position, response);
@@ -140,14 +140,14 @@ export class CommitRound implements GraceWaiter, Watched {
     else if (this.done >= this.rules.enough) this.leave();
     else if (!this.isWatched && this.mayProceed) {
       this.isWatched = true;
-      this.place.lateness.stragglers.watch(this);
+      this.set.lateness.stragglers.watch(this);
     }
   }
 
   /** Whether a precommit or a rollback could decide the write without the drives that have not responded. */
   private get mayProceed(): boolean {
     const { fewest = Number.POSITIVE_INFINITY } = this.rules;
-    return this.done >= fewest || (this.isRefused && this.place.size - this.left >= fewest);
+    return this.done >= fewest || (this.isRefused && this.set.size - this.left >= fewest);
   }
 
   /** Polls the stragglers, and abandons them if all are hung. */
@@ -159,7 +159,7 @@ export class CommitRound implements GraceWaiter, Watched {
     const hung = stragglers.filter((position) => this.pollHung(position));
     if (hung.length < stragglers.length) {
       this.ticks = 0;
-      this.place.lateness.stragglers.watch(this);
+      this.set.lateness.stragglers.watch(this);
       return;
     }
 
@@ -173,7 +173,7 @@ export class CommitRound implements GraceWaiter, Watched {
    * is waited for: within two seconds it recovers, or is offline and its calls fail.
    */
   private pollHung(position: number): boolean {
-    const { lateness, drives } = this.place;
+    const { lateness, drives } = this.set;
     const responses = lateness.responseCounts[position] as number;
     const isUnresponsive = drives?.[position]?.isUnresponsive === true;
 
@@ -182,12 +182,12 @@ export class CommitRound implements GraceWaiter, Watched {
     const ms = before.responses === responses && !isUnresponsive ? before.ms + STRAGGLER_POLL_MS : 0;
     this.stalls.set(position, { responses, ms });
 
-    if (!isUnresponsive && this.place.isStalled?.(position) === true) return true;
+    if (!isUnresponsive && this.set.isStalled?.(position) === true) return true;
     return ms >= WAIT_MS.spare || (ms >= 2 * STRAGGLER_POLL_MS && lateness.isHanging(position));
   }
 
   private countGivenUp(position: number, more: 1 | -1): void {
-    const { givenUp } = this.place.lateness;
+    const { givenUp } = this.set.lateness;
     givenUp[position] = (givenUp[position] as number) + more;
   }
 
@@ -204,7 +204,7 @@ export class CommitRound implements GraceWaiter, Watched {
     if (this.isLeaving) return;
     this.isLeaving = true;
 
-    const { lateness } = this.place;
+    const { lateness } = this.set;
     if (this.responses.every((response, i) => response !== null || lateness.isHanging(i))) this.end();
     else if (this.rules.waitsForAll === true) this.waitWhileResponsive(WAIT_MS.commit);
     else lateness.startGracePeriod(this);
@@ -212,7 +212,7 @@ export class CommitRound implements GraceWaiter, Watched {
 
   /** Ends the round after `ms`, or as soon as only drives on nodes with missed heartbeats remain. */
   private waitWhileResponsive(ms: number): void {
-    const { drives, clock } = this.place;
+    const { drives, clock } = this.set;
     const isAwaited = (response: RoundResponse | null, position: number): boolean =>
       response === null && drives?.[position]?.isUnresponsive !== true;
 
@@ -223,7 +223,7 @@ export class CommitRound implements GraceWaiter, Watched {
   endGracePeriod(): void {
     if (this.isOver) return;
 
-    const { lateness, clock } = this.place;
+    const { lateness, clock } = this.set;
     const isAnyBehind = this.responses.some((response, i) => response === null && lateness.isBehind(i));
     if (isAnyBehind) this.stopWaiting = clock.after(WAIT_MS.commitBehind, () => this.end());
     else this.end();
@@ -231,7 +231,7 @@ export class CommitRound implements GraceWaiter, Watched {
 
   private end(): void {
     this.isOver = true;
-    if (this.isWatched) this.place.lateness.stragglers.end(this);
+    if (this.isWatched) this.set.lateness.stragglers.end(this);
     this.stopWaiting?.();
     this.resolve(this.responses);
   }

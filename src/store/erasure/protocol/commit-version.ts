@@ -37,7 +37,7 @@ import type { KeyReading } from "./reconcile-key.ts";
 import { type FailedRound, hasFailedWith, isDamaged, sendCommit } from "./send-commit.ts";
 import { addHintsForMissed, settleInBackground } from "./settle-write.ts";
 import { type CommitVote, evaluateCommit, mayHold } from "./tally.ts";
-import { Superseded } from "./write-on-read.ts";
+import { WriteConflict } from "./write-on-read.ts";
 import { outcomeOf, prefersPrecommit, type WriteOutcome } from "./write-outcome.ts";
 
 /**
@@ -69,7 +69,7 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
       const hasTimeLeft = await contention.mayTryAgain(); // backs off first
       if (!hasTimeLeft) throw errorFor(set, step, round, writeOutcome);
 
-      assert(writeOutcome === "gone", "a write is sent again only if its last attempt can never take effect");
+      assert(writeOutcome === "aborted", "a write is sent again only if its last attempt can never take effect");
       for (const refused of refusalsIn(round)) floor = later(floor, refused.stamp);
     }
   } finally {
@@ -119,7 +119,7 @@ async function requirePromisesCover(set: ErasureSet, reading: KeyReading, floor:
   const isCoveredAfterFence = merged.versions.every(
     (one) => isCovered(one) || one.copies.filter(hasPromised).length >= neededOf(one.copies),
   );
-  throw isCoveredAfterFence ? new Superseded(key, error) : error;
+  throw isCoveredAfterFence ? new WriteConflict(key, error) : error;
 }
 
 /**
@@ -128,7 +128,10 @@ async function requirePromisesCover(set: ErasureSet, reading: KeyReading, floor:
  */
 function requireRecent(set: ErasureSet, { key, merged, sentMs }: KeyReading): void {
   if (sentMs === undefined || merged.differing.length === 0 || !isOutdated(set, sentMs)) return;
-  throw new Superseded(key, new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}, and respond slowly`));
+  throw new WriteConflict(
+    key,
+    new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}, and respond slowly`),
+  );
 }
 
 /** Fences the other pools at the stamp of the change. Throws Superseded if one of them is no longer as it was read. */
@@ -145,7 +148,7 @@ async function requireUnchanged(
 
   // A later change in another pool fences this set. One of its drives is replaced, forgets that, and would accept.
   if (!unchanged.includes(false) && !isOutdated(set, sentMs)) return;
-  throw new Superseded(key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
+  throw new WriteConflict(key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
 }
 
 /** While a pool has the key's mark, readers and writers ignore all others. Throws Superseded after removing it. */
@@ -160,7 +163,7 @@ async function requireUnmarked(pool: PoolReading, background: BackgroundWork): P
     if (!(error instanceof QuorumError) || error.code !== "OutcomeUnknown") throw error;
   }
 
-  throw new Superseded(plan.key, new QuorumError("WriteQuorum", "the key keeps being marked in another pool"));
+  throw new WriteConflict(plan.key, new QuorumError("WriteQuorum", "the key keeps being marked in another pool"));
 }
 
 // ---- after an attempt that missed its fast quorum
@@ -177,11 +180,11 @@ async function finishOrRollBack(
   const { stamp } = proposal.terms;
 
   const holders = set.size - missedIn(votes).length;
-  if (verdict === "short" && !prefersPrecommit(plan, votes, holders)) {
-    const isGone = await rollBack(set, key, stamp, votes);
+  if (verdict === "no-quorum" && !prefersPrecommit(plan, votes, holders)) {
+    const isAborted = await rollBack(set, key, stamp, votes);
     // A drive accepts, and this process is frozen. A resolver counts that drive and commits. The drive is replaced, and
     // its empty successor confirms the rollback. So a late confirmation proves nothing.
-    if (isGone && !isOutdated(set, proposal.sentMs)) return "gone";
+    if (isAborted && !isOutdated(set, proposal.sentMs)) return "aborted";
   }
 
   const writeOutcome = await outcomeOf(set, proposal, votes, contention);
@@ -204,14 +207,14 @@ async function rollBack(
   votes: readonly CommitVote[],
 ): Promise<boolean> {
   set.trace("roll back", key, stamp);
-  const gone = await callDrives(set, (drive, i) =>
+  const undone = await callDrives(set, (drive, i) =>
     mayHold(votes[i]) ? drive.rollBack(key, stamp, stamp) : good(true),
   );
-  return gone.every((response, i) => votes[i] === "untouched" || (response.ok && response.value));
+  return undone.every((response, i) => votes[i] === "untouched" || (response.ok && response.value));
 }
 
 interface Aftermath {
-  readonly writeOutcome: "gone" | "unknown";
+  readonly writeOutcome: "aborted" | "unknown";
   readonly contention: Contention;
   readonly background: BackgroundWork;
 }
@@ -226,13 +229,14 @@ async function afterFailure(
   const { key, reading, quorums, giveUpOn } = proposal.plan;
 
   const reasons = new Set(refusalsIn(failed).map(({ reason }) => reason));
-  if (reasons.has("doubt") || reasons.has("prior")) set.contended?.note(nameOf(key));
-  if (writeOutcome === "gone" && reading === null) await contention.queue(); // other writes queue before rereading
+  if (reasons.has("doubt") || reasons.has("precondition-failed")) set.contended?.note(nameOf(key));
+  if (writeOutcome === "aborted" && reading === null) await contention.queue(); // other writes queue before rereading
   const isCleared = reasons.has("doubt") && (await contention.clear(background));
 
   const hasUnreadDrive = responses.every((response) => response?.ok === true) && hasSlowDrive(set, reading);
   const isConflict = reasons.size > 0;
-  const mayGiveUp = writeOutcome === "gone" && (!isConflict || evaluateCommit(votes, quorums.quorum) === "committed");
+  const mayGiveUp =
+    writeOutcome === "aborted" && (!isConflict || evaluateCommit(votes, quorums.quorum) === "committed");
 
   // The caller may now drop the drives that missed the change, and plan without them.
   let hasNewPlan = false;
@@ -275,7 +279,7 @@ function errorFor(set: ErasureSet, step: NextStep, failed: FailedRound, writeOut
   const { key } = failed.proposal.plan;
   const error = failureOf(set, failed, writeOutcome);
 
-  if (step === "reread") return new Superseded(key, error);
+  if (step === "reread") return new WriteConflict(key, error);
   if (step === "unknown") set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   return error;
 }

@@ -96,7 +96,7 @@ function versionsOf(meta: Uint8Array | null): readonly XlVersion[] {
  * - "not": none of these.
  * - "inconclusive": the drive is incomplete or cannot read its xl.meta, so what it lacks proves nothing.
  */
-export type Evidence = "settled" | "replaced" | "taken" | "absent" | "not" | "inconclusive";
+export type Evidence = "settled" | "superseded" | "taken" | "absent" | "against" | "inconclusive";
 
 /** What `state` proves about the operation that another drive, in state `doubt`, has in doubt. */
 export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
@@ -113,16 +113,16 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   // committed. Counting it as settled would make its writer report success.
   const { put, removed } = changed;
   const isOutlived = (version: XlVersion): boolean => own.some((held) => isOrFollows(held, version, stamp));
-  if (put.length > 0 && put.every(isOutlived)) return "replaced";
+  if (put.length > 0 && put.every(isOutlived)) return "superseded";
 
-  if (state.isIncomplete === true) return "inconclusive"; // E4
+  if (state.isRebuilding === true) return "inconclusive"; // E4
   // A drive settles a put, forgets its stamp, and misreads the file. Or it misreads a version that is being removed.
   if (!isReadable(settledOf(state))) return "inconclusive";
 
-  if (isAgainstRemoval(own, removed, stamp)) return "not";
+  if (isAgainstRemoval(own, removed, stamp)) return "against";
   // E3. A drive accepts a removal and is replaced. Its successor is rebuilt without the version, and has a low promise.
   // So a low promise does not show that the removal never got here.
-  return removed.length > 0 ? "absent" : "not";
+  return removed.length > 0 ? "absent" : "against";
 }
 
 /** E1: true if `own` has what only the operation `stamp` can have made. */
@@ -285,10 +285,10 @@ export function evaluateDoubts(
     if (evidence.includes("settled")) continue;
 
     const holders = known.filter((_, i) => evidence[i] === "taken");
-    const without = evidence.filter((found) => found === "not").length;
+    const without = evidence.filter((found) => found === "against").length;
     const verdict = evaluateTally(tallyOf({ drives: states.length, quorum: quorumOf(doubt), holders, without }));
     if (verdict === "committed") continue;
-    if (verdict === "open" && !evidence.includes("replaced")) return { kind: "unknown", stamp };
+    if (verdict === "undecided" && !evidence.includes("superseded")) return { kind: "unknown", stamp };
 
     rollBack.add(stamp);
     known = known.map((state) => rolledBack(state, stamp));

@@ -101,9 +101,10 @@ export function mergeVersions(
     const had = votes.length + (vanished.get(name)?.length ?? 0);
     const { header, holders } = lastChanged(votes);
     const needed = versionQuorum(header, drives, defaultData);
-    const isShort = had < Math.min(needed, readQuorum(drives));
-    const isDistrusted = votes.every((vote) => vote.isBehind) && (isShort || !isOnlyReplacedMissing);
-    const isUnproven = isDistrusted || (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives, had }));
+    const hasTooFewCopies = had < Math.min(needed, readQuorum(drives));
+    const isDistrusted = votes.every((vote) => vote.isBehind) && (hasTooFewCopies || !isOnlyReplacedMissing);
+    const isUnproven =
+      isDistrusted || (hasTooFewCopies && !isLeftByLoss(votes, views, { needed, replaced, drives, had }));
 
     if (isUnproven) {
       dropped.push(header);

@@ -3,7 +3,7 @@ import type { CommitRefusal } from "#store/storage/commit/commit-rules.ts";
 
 export interface FailedAttempt {
   /** "gone": the attempt has no effect, and never will have one. */
-  readonly writeOutcome: "gone" | "unknown";
+  readonly writeOutcome: "aborted" | "unknown";
   /** Why drives refused it. */
   readonly reasons: ReadonlySet<CommitRefusal>;
   /** The earlier write that drives had in doubt has since been resolved. */
@@ -22,7 +22,7 @@ export type NextStep = "retry" | "reread" | "fail" | "unknown";
 
 export function nextStep({ writeOutcome, reasons, isCleared, hasUnreadDrive, hasNewPlan }: FailedAttempt): NextStep {
   if (writeOutcome === "unknown") return "unknown"; // a second attempt could make the write happen twice
-  if (hasNewPlan || reasons.has("prior")) return "reread";
+  if (hasNewPlan || reasons.has("precondition-failed")) return "reread";
   if (reasons.has("doubt") ? isCleared : reasons.has("stale")) return "retry";
   return hasUnreadDrive ? "reread" : "fail";
 }

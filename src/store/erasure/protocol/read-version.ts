@@ -112,7 +112,7 @@ async function readMinimalQuorum(set: ErasureSet, key: ObjectPath, how: ReadCall
 
   const slower = await query(set, key, order.slice(quorumSize), { into: states, how });
   const pending = slow.length === 0 ? slower : [...slow, ...slower];
-  return timely(set, sentMs, await verdict(set, { key, states, how, slow: pending, needed: 0 }));
+  return requireRecent(set, sentMs, await awaitVerdict(set, { key, states, how, slow: pending, needed: 0 }));
 }
 
 async function readAll(set: ErasureSet, key: ObjectPath, how: ReadCall, needed: number): Promise<KeyReading> {
@@ -124,15 +124,15 @@ async function readAll(set: ErasureSet, key: ObjectPath, how: ReadCall, needed: 
   const same = slow.length === 0 ? agreed(set, key, order, states) : null;
   if (same !== null) return same;
 
-  const reading = await verdict(set, { key, states, how, slow, needed });
-  return { ...timely(set, sentMs, reading), sentMs };
+  const reading = await awaitVerdict(set, { key, states, how, slow, needed });
+  return { ...requireRecent(set, sentMs, reading), sentMs };
 }
 
 /**
  * A holder responds, is replaced, and is rebuilt without the change in doubt. A late COMMIT then makes another holder,
  * which responds too. F drives never had the change at once. So this throws UnstableKey if such a reading is old.
  */
-function timely(set: ErasureSet, sentMs: number, reading: KeyReading): KeyReading {
+function requireRecent(set: ErasureSet, sentMs: number, reading: KeyReading): KeyReading {
   const hasDoubt = reading.states.some((state) => state !== undefined && isInDoubt(state));
   if (hasDoubt && isOutdated(set, sentMs)) throw new UnstableKey(reading.key);
   return reading;
@@ -158,7 +158,7 @@ interface PendingRead {
 }
 
 /** Evaluates the responses that arrived in time. Waits for the others only if these do not suffice. */
-async function verdict(set: ErasureSet, pending: PendingRead): Promise<KeyReading> {
+async function awaitVerdict(set: ErasureSet, pending: PendingRead): Promise<KeyReading> {
   const { key, states, how, slow } = pending;
   const early = slow.length > 0 ? await earlyVerdict(set, pending) : null;
   if (early !== null) return early;

@@ -41,7 +41,7 @@ import { type Fenced, type Resolving, rollForwardDrives, stateAt } from "./roll-
 import { evaluateTally, type RoundVerdict, tallyOf } from "./tally.ts";
 
 /** "settled": the operation is committed. "restored": it has been rolled back. "waiting": it is still in doubt. */
-type Decision = "settled" | "restored" | "waiting";
+type Decision = "settled" | "rolled-back" | "waiting";
 /** "forwarded": enough drives have the operation now, and another fence can decide it. */
 type Progress = Decision | "forwarded";
 export type DoubtResolution = Decision | "clear";
@@ -163,7 +163,7 @@ interface Votes extends Readonly<Record<Evidence, readonly number[]>> {
 export async function decideFenced(set: ErasureSet, resolving: Resolving): Promise<Progress> {
   const { key, fence, doubt } = resolving;
   const votes = votesOn(set, resolving);
-  set.trace("fence", key, doubt.stamp, { fence: String(fence), holders: votes.holders, without: votes.not.length });
+  set.trace("fence", key, doubt.stamp, { fence: String(fence), holders: votes.holders, without: votes.against.length });
 
   const decision = await act(set, resolving, votes);
   set.trace(TRACED[decision], key, doubt.stamp);
@@ -172,7 +172,7 @@ export async function decideFenced(set: ErasureSet, resolving: Resolving): Promi
 
 const TRACED = {
   settled: "roll forward",
-  restored: "roll back",
+  "rolled-back": "roll back",
   waiting: "still in doubt",
   forwarded: "still in doubt",
 } as const;
@@ -181,10 +181,10 @@ const TRACED = {
 function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
   const by: Record<Evidence, number[]> = {
     settled: [],
-    replaced: [],
+    superseded: [],
     taken: [],
     absent: [],
-    not: [],
+    against: [],
     inconclusive: [],
   };
   const acceptors: KeyState[] = [];
@@ -193,7 +193,7 @@ function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
     if (!response.ok) continue;
     const { promised, state } = response.value;
     const evidence = evidenceOf(state, doubt);
-    const isFinal = evidence === "settled" || evidence === "replaced";
+    const isFinal = evidence === "settled" || evidence === "superseded";
     if (!isFinal && (!promised || hasRival(state, doubt))) continue;
 
     by[evidence].push(position);
@@ -201,11 +201,11 @@ function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
   }
 
   const quorum = doubtQuorum(doubt, set.size, set.dataShards);
-  const tally = tallyOf({ drives: set.size, quorum, holders: acceptors, without: by.not.length });
+  const tally = tallyOf({ drives: set.size, quorum, holders: acceptors, without: by.against.length });
   const verdict = by.settled.length > 0 ? "committed" : evaluateTally(tally);
 
   const holders = by.taken.length + by.absent.length;
-  const hasHeardAll = holders + by.not.length + by.inconclusive.length === set.size;
+  const hasHeardAll = holders + by.against.length + by.inconclusive.length === set.size;
   return { ...by, quorum, acceptors, holders, hasHeardAll, verdict };
 }
 
@@ -218,11 +218,11 @@ async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise
   if (votes.settled.length === 0 && isOutdated(set, resolving.sentMs)) return "waiting";
 
   if (verdict === "committed") return "settled";
-  if (votes.replaced.length > 0) return await rollBack(set, resolving);
+  if (votes.superseded.length > 0) return await rollBack(set, resolving);
 
-  const targets = verdict === "open" || writer?.prefersCommit === true ? targetsOf(set, resolving, votes) : null;
+  const targets = verdict === "undecided" || writer?.prefersCommit === true ? targetsOf(set, resolving, votes) : null;
   if (targets !== null) return await rollForward(set, resolving, votes, targets);
-  if (verdict === "short" || writer?.isShort === true) return await rollBack(set, resolving);
+  if (verdict === "no-quorum" || writer?.lacksQuorum === true) return await rollBack(set, resolving);
 
   return hasHeardAll ? await decideAfterLoss(set, resolving, votes) : "waiting";
 }
@@ -239,10 +239,10 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
   const hasSources = holders >= doubtCopies(doubt, set.size, set.dataShards);
   if (isRefuted || !hasSources || !excludesRivals(set, resolving, votes)) return await rollBack(set, resolving);
 
-  const replacedWhere = (holds: (state: KeyState) => boolean): readonly number[] =>
+  const inconclusiveWhere = (holds: (state: KeyState) => boolean): readonly number[] =>
     votes.inconclusive.filter((i) => responses[i]?.ok === true && holds(responses[i].value.state));
-  const lacking = replacedWhere((state) => lacksAll(state, doubt));
-  const targets = replacedWhere((state) => mayYetTake(set, resolving, state));
+  const lacking = inconclusiveWhere((state) => lacksAll(state, doubt));
+  const targets = inconclusiveWhere((state) => mayYetTake(set, resolving, state));
 
   const wanted = quorum - holders - lacking.length;
   if (wanted > targets.length) return await rollBack(set, resolving);
@@ -257,7 +257,7 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
   const precommitted = await precommit(set, resolving);
   if (!votes.taken.every((position) => precommitted.includes(position))) return "waiting";
 
-  set.hints?.addHint({ key: resolving.key, ...summaryOf(doubt) }, votes.not, true);
+  set.hints?.addHint({ key: resolving.key, ...summaryOf(doubt) }, votes.against, true);
   return "settled";
 }
 
@@ -274,14 +274,14 @@ function excludesRivals(set: ErasureSet, resolving: Resolving, votes: Votes): bo
 /** How many drives that were not replaced count for the operation, if those at `positions` have it. */
 function survivorsOf(resolving: Resolving, votes: Votes, positions: readonly number[]): number {
   const states = positions.flatMap((position) => stateAt(resolving, position) ?? []);
-  const survivors = states.filter(({ isIncomplete }) => isIncomplete !== true);
+  const survivors = states.filter(({ isRebuilding }) => isRebuilding !== true);
   return survivors.length + votes.absent.length;
 }
 
 /** S5: how many of the W drives that choose the operation must not be replaced ones. */
 function survivorsNeeded(set: ErasureSet, resolving: Resolving, votes: Votes): number {
   // Drives 1 to 3 of five are precommitting a put. Drive 1 is replaced, and completes another with drives 4 and 5.
-  const mayMissRival = !votes.hasHeardAll || votes.verdict !== "open";
+  const mayMissRival = !votes.hasHeardAll || votes.verdict !== "undecided";
   if (mayMissRival) return readQuorum(set.size);
 
   // Only replaced drives settle a removal, and they forget it. S7 must then find enough others.
@@ -303,7 +303,7 @@ function mayYetTake(set: ErasureSet, resolving: Resolving, state: KeyState): boo
   if (!isInDoubt(state)) return true;
 
   const other = votesOn(set, { ...resolving, doubt: state });
-  return other.verdict !== "open" || other.replaced.length > 0 || other.holders >= other.quorum;
+  return other.verdict !== "undecided" || other.superseded.length > 0 || other.holders >= other.quorum;
 }
 
 /**
@@ -326,8 +326,8 @@ async function rollBack(set: ErasureSet, { key, fence, doubt, responses }: Resol
     return isMissing ? good(true) : drive.rollBack(key, fence, doubt.stamp);
   });
 
-  const isGone = back.every((outcome, i) => (outcome.ok ? outcome.value : responses[i]?.ok !== true));
-  return isGone ? "restored" : "waiting";
+  const isUndone = back.every((outcome, i) => (outcome.ok ? outcome.value : responses[i]?.ok !== true));
+  return isUndone ? "rolled-back" : "waiting";
 }
 
 /**
@@ -349,7 +349,7 @@ function targetsOf(set: ErasureSet, resolving: Resolving, votes: Votes): readonl
     const missedNothing = holders >= half || acceptors.some((holder) => isAsBefore(state, holder));
     return canApply(state, doubt) && acceptors.some((holder) => mayRollForward(state, holder)) && missedNothing;
   };
-  const targets = [...votes.not, ...votes.inconclusive].filter(isAble);
+  const targets = [...votes.against, ...votes.inconclusive].filter(isAble);
   if (holders + targets.length < quorum) return null;
 
   const survivors = survivorsOf(resolving, votes, [...votes.taken, ...targets]);

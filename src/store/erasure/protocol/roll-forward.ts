@@ -53,7 +53,7 @@ export interface Resolving extends Fenced {
   readonly writer?: {
     readonly changes: Changes;
     /** It knows that the operation has not been chosen, because it also knows which offline drives never got it. */
-    readonly isShort: boolean;
+    readonly lacksQuorum: boolean;
     /** It wants even a short operation to be committed. */
     readonly prefersCommit: boolean;
   };

@@ -58,7 +58,7 @@ export async function sendCommit(
   const counted = evaluateCommit(votes, plan.quorums.fastQuorum);
   // A drive accepts, and this process is frozen. The drive is replaced, and a resolver finds the write short without
   // it. Then the last responses arrive here. So old responses must be confirmed under a fence.
-  const verdict = counted === "committed" && isOutdated(set, proposal.sentMs) ? "open" : counted;
+  const verdict = counted === "committed" && isOutdated(set, proposal.sentMs) ? "undecided" : counted;
   if (verdict !== "committed") {
     const finalVotes = votes.map((vote) => (vote === "late" ? "unknown" : vote));
     return { kind: "failed", proposal, responses: [...responses], votes: finalVotes, verdict, replacedDamaged };

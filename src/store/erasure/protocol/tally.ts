@@ -13,13 +13,13 @@ import {
 } from "#store/storage/drive/drive.ts";
 
 /** "short": the change never had its quorum and cannot get it, so it may be rolled back. "open": neither is certain. */
-export type RoundVerdict = "committed" | "short" | "open";
+export type RoundVerdict = "committed" | "no-quorum" | "undecided";
 
 /** The verdict on one round. Drives that are neither for nor against the change may turn out to be either. */
 export function evaluateRound(drives: number, quorum: number, accepted: number, against: number): RoundVerdict {
   assert(2 * quorum > drives, "any two write quorums share a drive");
   if (accepted >= quorum) return "committed";
-  return against > drives - quorum ? "short" : "open";
+  return against > drives - quorum ? "no-quorum" : "undecided";
 }
 
 /** What is known of both rounds of a change, in numbers of drives. */
@@ -42,7 +42,7 @@ export interface Tally {
  */
 export function evaluateTally({ drives, quorum, fastQuorum, accepted, without, notPrecommitted }: Tally): RoundVerdict {
   const fast = evaluateRound(drives, fastQuorum, accepted, without);
-  return fast === "short" ? evaluateRound(drives, quorum, 0, without + notPrecommitted) : fast;
+  return fast === "no-quorum" ? evaluateRound(drives, quorum, 0, without + notPrecommitted) : fast;
 }
 
 // ---- the states of drives, for readers and resolvers

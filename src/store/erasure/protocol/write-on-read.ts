@@ -8,7 +8,7 @@ import { Contention } from "./contention.ts";
  * An optimistic-concurrency conflict: the key changed since it was read, or was read on too few drives. The write had
  * no effect.
  */
-export class Superseded extends QuorumError {
+export class WriteConflict extends QuorumError {
   constructor(
     readonly key: ObjectPath,
     { code, message, detail }: QuorumError,
@@ -18,7 +18,7 @@ export class Superseded extends QuorumError {
 }
 
 /** Retries without backoff after a conflict. Later retries back off. */
-const SUPERSEDED_MAX = 50;
+const IMMEDIATE_RETRIES_MAX = 50;
 
 /** How the attempts of one read-modify-write wait for other nodes' writes of the key `name`. */
 export class Rereads {
@@ -52,13 +52,13 @@ export class Rereads {
   }
 
   /** Whether to read the key and decide again. Backs off first if that has failed often. */
-  async mayRetry({ key }: Superseded): Promise<boolean> {
+  async mayRetry({ key }: WriteConflict): Promise<boolean> {
     const [first] = this.sets;
     this.tries++;
 
     // Writers to different pools invalidate each other's fences, and queue only if they request the same lock.
     if (this.sets.length > 1 && this.tries > 1) first?.contended?.note(this.name);
-    if (this.tries < SUPERSEDED_MAX) return true;
+    if (this.tries < IMMEDIATE_RETRIES_MAX) return true;
     if (first === undefined) return false;
 
     this.contention ??= new Contention(first, key);
@@ -78,7 +78,7 @@ export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, 
       try {
         return await work();
       } catch (error) {
-        if (!(error instanceof Superseded) || !(await rereads.mayRetry(error))) throw error;
+        if (!(error instanceof WriteConflict) || !(await rereads.mayRetry(error))) throw error;
       }
     }
   } finally {

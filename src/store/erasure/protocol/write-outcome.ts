@@ -35,7 +35,7 @@ export interface Proposal {
 }
 
 /** The outcome of a write that did not reach its quorum. "gone": it has no effect, and never will have one. */
-export type WriteOutcome = "committed" | "gone" | "unknown";
+export type WriteOutcome = "committed" | "aborted" | "unknown";
 
 /** What one drive has responded to the fence. */
 interface Witness {
@@ -74,7 +74,7 @@ export async function outcomeOf(
     set.trace("fence", plan.key, terms.stamp, { fence: String(fenced.fence), found });
 
     if (isCommitted(hearing)) return "committed";
-    if (isGone(hearing)) return "gone";
+    if (isAborted(hearing)) return "aborted";
 
     const isSettled = await resolveOwn(set, hearing, fenced);
     if (isSettled && !needsCredit(plan)) return "committed";
@@ -94,7 +94,7 @@ async function resolveOwn(set: ErasureSet, hearing: Hearing, fenced: Fenced): Pr
 
   const writer = {
     changes: proposal.changes,
-    isShort: isShort(hearing, witnesses.filter(isBound)),
+    lacksQuorum: lacksQuorum(hearing, witnesses.filter(isBound)),
     prefersCommit: prefersPrecommit(proposal.plan, votes, holders.length),
   };
   return (await decideFenced(set, { ...fenced, doubt, writer })) === "settled";
@@ -140,7 +140,7 @@ function witnessesOf(set: ErasureSet, proposal: Proposal, fenced: Fenced): Witne
   const maybeSettled = heard.some((one) => one.past === "unknown" || hasSettled(one));
   const mayBeRebuilt = proposal.plan.quorums.kind === "patch" || isOutdated(set, proposal.sentMs);
   const isLost = ({ state, past }: Witness): boolean =>
-    past !== "held" && ((maybeSettled && mayBeRebuilt) || state.isIncomplete === true);
+    past !== "held" && ((maybeSettled && mayBeRebuilt) || state.isRebuilding === true);
   return heard.map((one) => (isLost(one) ? { ...one, past: "unknown" } : one));
 }
 
@@ -179,7 +179,7 @@ function isCommitted({ proposal: { plan }, votes, witnesses }: Hearing): boolean
 // ---- failure
 
 /** W6: by these witnesses, the write has had neither F drives nor W precommits. `spare`: that holds without so many. */
-function isShort({ proposal, votes }: Hearing, witnesses: readonly Witness[], spare = 0): boolean {
+function lacksQuorum({ proposal, votes }: Hearing, witnesses: readonly Witness[], spare = 0): boolean {
   const { quorum, fastQuorum } = proposal.plan.quorums;
   const against = witnesses.filter((one) => isAgainst(proposal, one)).map(({ position }) => position);
   const notFast = votes.filter((vote, i) => vote === "refused" || vote === "untouched" || against.includes(i));
@@ -187,8 +187,8 @@ function isShort({ proposal, votes }: Hearing, witnesses: readonly Witness[], sp
   const undone = witnesses.filter(({ past }) => past === "undone");
   const notPrecommitted = against.length + undone.length + countNotPrecommitted(inDoubtOn(witnesses));
 
-  const isFastShort = evaluateRound(votes.length, fastQuorum, 0, notFast.length) === "short";
-  return isFastShort && evaluateRound(votes.length, quorum, 0, notPrecommitted - spare) === "short";
+  const lacksFastQuorum = evaluateRound(votes.length, fastQuorum, 0, notFast.length) === "no-quorum";
+  return lacksFastQuorum && evaluateRound(votes.length, quorum, 0, notPrecommitted - spare) === "no-quorum";
 }
 
 /** A drive that has lacked the version may have been counted for its removal, although it never had the removal. */
@@ -213,13 +213,13 @@ function hadVersions({ reading }: CommitPlan, ids: ReadonlySet<string>, position
 }
 
 /** W7: the write is short for good, because its witnesses are final, or too few drives are left to roll it forward. */
-function isGone(hearing: Hearing): boolean {
+function isAborted(hearing: Hearing): boolean {
   // A replaced drive stands in for a patch (S7), takes a later put, and ends its rebuild. It never had the patch.
   const finals = hearing.witnesses.filter((one) => one.isFinal && staysFinal(hearing.proposal, one));
-  if (isShort(hearing, finals, 1)) return true;
+  if (lacksQuorum(hearing, finals, 1)) return true;
 
   const bound = hearing.witnesses.filter(isBound);
-  return isShort(hearing, bound) && isBeyondHelp(hearing, bound);
+  return lacksQuorum(hearing, bound) && cannotRollForward(hearing, bound);
 }
 
 /**
@@ -235,7 +235,7 @@ function staysFinal({ plan, changes, terms }: Proposal, { position, state }: Wit
   return held.length < ids.length && isReadable(settledOf(state)) && hadVersions(plan, new Set(ids), position);
 }
 
-function isBeyondHelp({ proposal, votes }: Hearing, bound: readonly Witness[]): boolean {
+function cannotRollForward({ proposal, votes }: Hearing, bound: readonly Witness[]): boolean {
   const { changes } = proposal;
   const drives = votes.length;
 

@@ -61,7 +61,7 @@ export function pagesOnAll(set: ErasureSet, folder: ObjectPath, after = ""): Asy
   const ask: Ask = async (call) => {
     const outcomes = await set.each(call);
     const isComplete = (outcome: DriveOutcome<NamePage>, position: number): boolean =>
-      outcome.ok && outcome.value.isIncomplete !== true && !set.rebuilding.has(position);
+      outcome.ok && outcome.value.isRebuilding !== true && !set.rebuilding.has(position);
 
     if (!outcomes.some(isComplete)) {
       const explanation = `no complete drive of set ${set.setIndex + 1} lists ${nameOf(folder)}`;
@@ -91,7 +91,7 @@ function askQuorums(sets: readonly ErasureSet[], folder: ObjectPath): Ask {
   const askSet = async (set: ErasureSet, call: Parameters<Ask>[0]): Promise<readonly NamePage[]> => {
     const needed = readQuorum(set.size);
     const extract = (outcome: DriveOutcome<NamePage>): NamePage | null =>
-      outcome.ok && outcome.value.isIncomplete !== true ? outcome.value : null;
+      outcome.ok && outcome.value.isRebuilding !== true ? outcome.value : null;
     const pages = await queryDrives(set, { needed: listersOf(set), ofAll: false, call, extract });
 
     const responses = pages.length;

@@ -281,9 +281,9 @@ export class ErasureSet {
   }
 
   /** Learns from a response whether a remote drive is incomplete. For local drives this node already knows. */
-  learn(position: number, { isIncomplete }: KeyState): void {
+  learn(position: number, { isRebuilding }: KeyState): void {
     if (this.drives[position]?.local !== null) return;
-    if (isIncomplete === true) this.rebuilding.add(position);
+    if (isRebuilding === true) this.rebuilding.add(position);
     else if (this.rebuilding.size > 0) this.rebuilding.delete(position);
   }
 }

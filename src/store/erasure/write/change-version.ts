@@ -20,7 +20,7 @@ import { patchChanges } from "../protocol/patch-changes.ts";
 import { type Quorums, quorumsOf, quorumsOfRemoval } from "../protocol/quorums.ts";
 import type { PoolReading } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
-import { Superseded } from "../protocol/write-on-read.ts";
+import { WriteConflict } from "../protocol/write-on-read.ts";
 import { type LocatedKey, type PlacedVersion, placedEntries } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -64,8 +64,8 @@ export class Underreplicated extends QuorumError {
 }
 
 /**
- * Commits a new version in the set on which its data are staged, with spare shards (ADR 0057). Throws Superseded if it
- * is to be tried again on other drives, and Underreplicated.
+ * Commits a new version in the set on which its data are staged, with spare shards (ADR 0057). Throws WriteConflict if
+ * it is to be tried again on other drives, and Underreplicated.
  */
 export async function putVersion({ key, located, above, background }: LockedKey, change: Put): Promise<Committed> {
   const staged = change.staged as StagedShards;
@@ -127,7 +127,9 @@ async function waitForUnread(staged: StagedShards, { key, states }: KeyReading):
       wanted: set.size,
       call: (drive) => drive.read(key),
     });
-    if (responses.some(({ ok }) => ok)) throw new Superseded(key, new QuorumError("WriteQuorum", "drives were slow"));
+    if (responses.some(({ ok }) => ok)) {
+      throw new WriteConflict(key, new QuorumError("WriteQuorum", "drives were slow"));
+    }
   }
   staged.exclude(unread);
 }

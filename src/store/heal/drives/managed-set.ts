@@ -59,12 +59,12 @@ export class ManagedSet implements SetOfSlot {
     this.records = new DriveRecords(this.set, this.slots);
 
     // Before any operation is resolved: a drive that lacks keys must not vote on them.
-    for (const [position, slot] of this.slots.entries()) if (slot.isIncomplete) this.set.rebuilding.add(position);
+    for (const [position, slot] of this.slots.entries()) if (slot.isRebuilding) this.set.rebuilding.add(position);
   }
 
   canRebuild(place: DriveSlot): boolean {
     const others = this.slots.filter((slot) => slot !== place);
-    const whole = others.filter((slot) => slot.remote !== null || (slot.drive !== null && !slot.isIncomplete));
+    const whole = others.filter((slot) => slot.remote !== null || (slot.drive !== null && !slot.isRebuilding));
     return canRebuild(whole.length, this.set.size);
   }
 
@@ -99,11 +99,11 @@ export class ManagedSet implements SetOfSlot {
 
   async arrives(place: DriveSlot, { drive, isReplaced }: Arrival): Promise<boolean> {
     const position = this.slots.indexOf(place);
-    const isIncomplete = isReplaced || drive.hasDamagedLog;
-    if (isIncomplete) this.set.rebuilding.add(position);
+    const isRebuilding = isReplaced || drive.hasDamagedLog;
+    if (isRebuilding) this.set.rebuilding.add(position);
 
     if (!(await this.hintStore.joins(position, drive, isReplaced))) return false;
-    if (!isIncomplete) this.set.rebuilding.delete(position); // the original drive is back in place of its replacement
+    if (!isRebuilding) this.set.rebuilding.delete(position); // the original drive is back in place of its replacement
     return true;
   }
 
@@ -123,7 +123,7 @@ export class ManagedSet implements SetOfSlot {
       if (restored.includes(slot)) await slot.drive.forgetLostWrites();
       await clearRebuildFlag(slot.disk, slot.path);
       slot.isReplaced = false;
-      if (!slot.isIncomplete) this.set.rebuilding.delete(this.slots.indexOf(slot));
+      if (!slot.isRebuilding) this.set.rebuilding.delete(this.slots.indexOf(slot));
     }
   }
 

@@ -24,7 +24,8 @@ export type CommitRefusal = Extract<CommitResponse, { accepted: false }>["reason
 /** D1, COMMIT: returns the new xl.meta if the drive accepts the change, else the reason for refusing. */
 export function decideCommit(state: KeyState, change: Change, terms: CommitTerms): Applied | CommitRefusal | "damaged" {
   // Equal stamps do not prove equal versions. The guessed drive may have missed one, and would then show an empty key.
-  if (terms.leavesNothing === true && hasOtherVersions(state.meta, change)) return refusalOf(state, terms) ?? "prior";
+  if (terms.leavesNothing === true && hasOtherVersions(state.meta, change))
+    return refusalOf(state, terms) ?? "precondition-failed";
 
   return refusalOf(state, terms) ?? decideChange(state.meta, change, terms.overDamage === true);
 }
@@ -38,8 +39,8 @@ function refusalOf(state: Omit<KeyState, "meta">, terms: CommitTerms): CommitRef
   const { stamp, prior, promised = null } = terms;
   if (isInDoubt(state)) return "doubt";
   if (stamp <= later(state.promised, state.stamp)) return "stale";
-  if (prior !== null && prior !== state.stamp) return "prior";
-  if (promised !== null && promised !== state.promised) return "prior";
+  if (prior !== null && prior !== state.stamp) return "precondition-failed";
+  if (promised !== null && promised !== state.promised) return "precondition-failed";
   return null;
 }
 
@@ -56,8 +57,8 @@ function decideChange(
   meta: Uint8Array | null,
   change: Change,
   overDamage: boolean,
-): Applied | "missing" | "prior" | "damaged" {
-  if (change.kind === "delete-versions" && hasOnlySome(meta, change.versionIds)) return "prior";
+): Applied | "missing" | "precondition-failed" | "damaged" {
+  if (change.kind === "delete-versions" && hasOnlySome(meta, change.versionIds)) return "precondition-failed";
 
   const applied = applyChange(meta, change);
   if (applied === null) return isReadable(meta) ? "missing" : "damaged";
@@ -112,12 +113,12 @@ export function decideRollBack(
   state: KeyState,
   memory: Memory,
   request: RollBackRequest,
-): "rollBack" | "gone" | "refused" {
+): "rollBack" | "not-held" | "refused" {
   const { fenced, forgotten } = memory;
   if (request.stamp < fenced) return "refused";
 
   const mayHaveIt = hasAccepted(memory, request.expect) || request.expect <= forgotten;
-  if (state.stamp !== request.expect) return mayHaveIt ? "refused" : "gone";
+  if (state.stamp !== request.expect) return mayHaveIt ? "refused" : "not-held";
   return isInDoubt(state) ? "rollBack" : "refused";
 }
 
@@ -129,9 +130,9 @@ export function decideRollForward(
   state: KeyState,
   { fenced, promised }: Memory,
   request: { readonly fence: Stamp; readonly stamp: Stamp; readonly change: Change },
-): Applied | "there" | "refused" | "missing" | "prior" | "damaged" {
+): Applied | "already-applied" | "refused" | "missing" | "precondition-failed" | "damaged" {
   const { fence, stamp, change } = request;
-  if (state.stamp === stamp && fenced === fence) return "there";
+  if (state.stamp === stamp && fenced === fence) return "already-applied";
   if (fenced !== fence || state.stamp > stamp || promised > fence || isInDoubt(state)) return "refused";
   return decideChange(state.meta, change, true);
 }
@@ -144,9 +145,9 @@ export function decidePrecommit(
   state: KeyState,
   { fenced }: Memory,
   request: { readonly fence: Stamp; readonly stamp: Stamp },
-): "mark" | "there" | "refused" {
+): "record" | "already-applied" | "refused" {
   if (state.stamp !== request.stamp || fenced !== request.fence) return "refused";
-  return !isInDoubt(state) || state.fastQuorum === PRECOMMITTED ? "there" : "mark";
+  return !isInDoubt(state) || state.fastQuorum === PRECOMMITTED ? "already-applied" : "record";
 }
 
 // ---- changes apply to the drive's own xl.meta, so drives need not agree on older versions

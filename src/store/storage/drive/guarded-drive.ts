@@ -50,7 +50,7 @@ const PROBE_MS = 5_000;
 /** With this many overdue calls of one kind, further calls of that kind are refused. */
 const OVERDUE_MAX = 64;
 
-/** Calls whose result is or contains a KeyState, or says likewise that the drive is incomplete. */
+/** Calls whose result is or contains a KeyState, or says likewise that the drive is rebuilding. */
 const SHOWS_STATE: ReadonlySet<CallName> = new Set(["read", "fence", "readWithChildren", "readNames"]);
 
 /** Calls that wait for the commit log. A frozen file system still serves the others from memory. */
@@ -61,11 +61,11 @@ export function refusalDuringRebuild(endpoint: string, terms: CommitTerms): Driv
   return terms.leavesNothing === true ? new DriveError("Denied", `${endpoint} is being rebuilt`) : null;
 }
 
-function markIncomplete(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
+function markRebuilding(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
   if (!outcome.ok) return outcome;
   const value = outcome.value as KeyState | { readonly state: KeyState };
-  if ("state" in value) return good({ ...value, state: { ...value.state, isIncomplete: true } });
-  return good({ ...value, isIncomplete: true });
+  if ("state" in value) return good({ ...value, state: { ...value.state, isRebuilding: true } });
+  return good({ ...value, isRebuilding: true });
 }
 
 function ignoreRejection(): void {}
@@ -82,7 +82,7 @@ export interface GuardOptions {
   /** `cause`: the error with which the drive itself has said that it is not there. */
   readonly onState: (endpoint: string, state: DriveState, cause: DriveError | null) => void;
   /** Whether the drive may be missing keys that it should have. Reported with every key state. */
-  readonly isIncomplete?: () => boolean;
+  readonly isRebuilding?: () => boolean;
   /** The id and endpoint of the drive that belongs here, used while none is attached. */
   readonly place?: { readonly id: string; readonly endpoint: string };
   /** Receives traces of this work. Default: none are made. */
@@ -188,8 +188,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     this.setState("ok");
   }
 
-  private get isIncomplete(): boolean {
-    return this.options.isIncomplete?.() === true;
+  private get isRebuilding(): boolean {
+    return this.options.isRebuilding?.() === true;
   }
 
   // ---- calls
@@ -245,8 +245,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     if (refusal !== null) return Promise.resolve(bad(refusal));
 
     const calls = to as AnyCalls;
-    if (this.isIncomplete && SHOWS_STATE.has(name)) {
-      return this.timed(name, calls[name](a, b, c, d).then(markIncomplete));
+    if (this.isRebuilding && SHOWS_STATE.has(name)) {
+      return this.timed(name, calls[name](a, b, c, d).then(markRebuilding));
     }
 
     switch (policy) {
@@ -265,7 +265,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   override commit(...args: Parameters<Drive["commit"]>): Promise<DriveOutcome<CommitResponse>> {
     const [, , terms] = args;
-    const refusal = this.isIncomplete ? refusalDuringRebuild(this.endpoint, terms) : null;
+    const refusal = this.isRebuilding ? refusalDuringRebuild(this.endpoint, terms) : null;
     return refusal === null ? super.commit(...args) : Promise.resolve(bad(refusal));
   }
 
@@ -307,14 +307,14 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   }
 
   readNow(key: ObjectPath): KeyState | null {
-    if (this.state !== "ok" || this.isIncomplete) return null;
+    if (this.state !== "ok" || this.isRebuilding) return null;
     const state = this.drive?.local?.readNow(key) ?? null;
     if (state !== null) this.recordOutcome(null);
     return state;
   }
 
   copyNow(key: ObjectPath, into: Uint8Array): number {
-    if (this.state !== "ok" || this.isIncomplete) return -1;
+    if (this.state !== "ok" || this.isRebuilding) return -1;
     const bytes = this.drive?.local?.copyNow(key, into) ?? -1;
     if (bytes > 0) this.recordOutcome(null);
     return bytes;
@@ -322,13 +322,13 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
     const local = this.drive?.local ?? null;
-    if (local === null || this.state !== "ok" || this.isIncomplete) return Promise.resolve(good(-1));
+    if (local === null || this.state !== "ok" || this.isRebuilding) return Promise.resolve(good(-1));
     return this.refused("copy") ?? this.held("copy", this.run(local.copy(key, into)));
   }
 
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
     if (this.refusal("commit") !== null) return false;
-    if (this.isIncomplete && refusalDuringRebuild(this.endpoint, terms) !== null) return false;
+    if (this.isRebuilding && refusalDuringRebuild(this.endpoint, terms) !== null) return false;
 
     const call = new GuardedCommit(this, key, waiter, this.options.clock.elapsedMs());
     if (this.drive?.local?.commitNow(key, change, terms, call) !== true) return false;

@@ -44,7 +44,7 @@ export const EVERY_CALL: Samples = {
   read: { args: [KEY], answer: state },
   commit: {
     args: [KEY, change, { stamp: STAMP, prior: 0n, promised: 3n, settles: [1n, STAMP], overDamage: false }],
-    answer: { accepted: false, reason: "prior", stamp: STAMP },
+    answer: { accepted: false, reason: "precondition-failed", stamp: STAMP },
   },
   settle: { args: [KEY, STAMP], answer: undefined },
   fence: { args: [KEY, STAMP], answer: { promised: true, state } },
@@ -76,7 +76,7 @@ export const EVERY_CALL: Samples = {
   readDirectory: { args: ["bucket", ""], answer: [{ name: "a", isDirectory: true }] },
   readNames: {
     args: [{ bucket: "bucket", path: "", after: "a", limit: 1000, token: 7 }],
-    answer: { names: ["b"], isLast: false, token: 7, isIncomplete: true },
+    answer: { names: ["b"], isLast: false, token: 7, isRebuilding: true },
   },
   readWithChildren: { args: [KEY], answer: { state, directories: ["below"], hasMore: false } },
   readParts: {

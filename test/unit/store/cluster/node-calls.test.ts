@@ -17,19 +17,19 @@ import { MemoryConnection } from "./memory-connection.ts";
 const KEY = { bucket: "bucket", path: "key" };
 const clock = stillClock();
 
-async function ownDrive(id: string, isIncomplete: () => boolean): Promise<Drive> {
+async function ownDrive(id: string, isRebuilding: () => boolean): Promise<Drive> {
   const disk = simulatedDriveDisk(1).lane();
   const parts = { disk, clock, rng: seededRng(1), warn: () => undefined };
   const log = { segmentBytes: 1024 * 1024, totalBytes: 4 * 1024 * 1024 };
   const drive = must(await LocalDrive.open({ id, root: "/drive", endpoint: id, log, ...parts }));
   must(await drive.makeBucket("bucket"));
-  return new GuardedDrive(drive, { clock, onState: () => undefined, isIncomplete });
+  return new GuardedDrive(drive, { clock, onState: () => undefined, isRebuilding });
 }
 
 /** Two drives of another node. */
 async function scene() {
-  const second = { isIncomplete: false };
-  const own = [await ownDrive("one", () => false), await ownDrive("two", () => second.isIncomplete)];
+  const second = { isRebuilding: false };
+  const own = [await ownDrive("one", () => false), await ownDrive("two", () => second.isRebuilding)];
   const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
   const spareBuffers = new SpareBuffers();
   for (const [, accepted] of [calls, data]) new DriveService(accepted, { clock, spareBuffers, self: { drives: own } });
@@ -76,7 +76,7 @@ test("nothing is copied of a key that is absent, in doubt, or on a drive that la
   expect(await copy(fileBytes)).toBeNull();
   await settle(10n);
   expect(await copy(fileBytes)).not.toBeNull();
-  second.isIncomplete = true;
+  second.isRebuilding = true;
   expect(await copy(fileBytes)).toBeNull();
 });
 

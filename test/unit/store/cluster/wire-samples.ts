@@ -98,7 +98,7 @@ const VARIANTS: readonly Sample[] = [
   ["commit behind", "commit", [KEY, { kind: "delete-version", versionId: "null" }, BEHIND], ACCEPTED],
   commit("patch", PATCH, refused("doubt")),
   commit("patch-versions", { kind: "patch-versions", patches: [PATCH] }, ACCEPTED),
-  ["read settled", "read", [KEY], { meta: null, stamp: 1n, prev: null, promised: 2n, isIncomplete: true }],
+  ["read settled", "read", [KEY], { meta: null, stamp: 1n, prev: null, promised: 2n, isRebuilding: true }],
   ["read in doubt", "read", [KEY], { ...EVERY_CALL.read.answer, fastQuorum: 3, basis: 7 }],
   ["read restored", "read", [KEY], { meta: null, stamp: 1n, prev: null, promised: 2n, isRestored: true }],
   ["doubts after", "doubts", [KEY], []],

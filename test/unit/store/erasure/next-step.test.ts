@@ -4,7 +4,7 @@ import { type NextStep, nextStep } from "#store/erasure/protocol/next-step.ts";
 import type { CommitRefusal } from "#store/storage/commit/commit-rules.ts";
 
 type Row = readonly [
-  writeOutcome: "gone" | "unknown",
+  writeOutcome: "aborted" | "unknown",
   reasons: readonly CommitRefusal[],
   isCleared: boolean,
   hasUnreadDrive: boolean,
@@ -12,20 +12,20 @@ type Row = readonly [
 
 test.each<readonly [...Row, NextStep]>([
   ["unknown", ["stale"], false, false, "unknown"],
-  ["unknown", ["prior", "doubt"], true, true, "unknown"],
-  ["gone", ["prior"], false, false, "reread"],
-  ["gone", ["prior", "doubt"], true, false, "reread"],
-  ["gone", ["stale"], false, true, "retry"],
-  ["gone", ["doubt"], true, false, "retry"],
-  ["gone", ["doubt", "stale"], false, false, "fail"],
-  ["gone", ["doubt"], false, true, "reread"],
-  ["gone", ["missing"], false, false, "fail"],
-  ["gone", [], false, true, "reread"],
-  ["gone", [], false, false, "fail"],
+  ["unknown", ["precondition-failed", "doubt"], true, true, "unknown"],
+  ["aborted", ["precondition-failed"], false, false, "reread"],
+  ["aborted", ["precondition-failed", "doubt"], true, false, "reread"],
+  ["aborted", ["stale"], false, true, "retry"],
+  ["aborted", ["doubt"], true, false, "retry"],
+  ["aborted", ["doubt", "stale"], false, false, "fail"],
+  ["aborted", ["doubt"], false, true, "reread"],
+  ["aborted", ["missing"], false, false, "fail"],
+  ["aborted", [], false, true, "reread"],
+  ["aborted", [], false, false, "fail"],
 ])("%s, refused for %j, cleared %p, unread drive %p: %s", (writeOutcome, reasons, isCleared, hasUnreadDrive, step) => {
   expect(nextStep({ writeOutcome, reasons: new Set(reasons), isCleared, hasUnreadDrive, hasNewPlan: false })).toBe(
     step,
   );
   const replanned = nextStep({ writeOutcome, reasons: new Set(reasons), isCleared, hasUnreadDrive, hasNewPlan: true });
-  expect(replanned).toBe(writeOutcome === "gone" ? "reread" : "unknown");
+  expect(replanned).toBe(writeOutcome === "aborted" ? "reread" : "unknown");
 });

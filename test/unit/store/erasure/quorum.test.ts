@@ -55,23 +55,23 @@ describe("evaluateCommit", () => {
     [ok, ok, ok, no, "committed"],
     [ok, none, none, gone, "committed"],
     [none, none, none, none, "committed"],
-    [ok, ok, gone, gone, "short"],
-    [ok, ok, no, gone, "short"],
-    [ok, no, no, ok, "short"],
-    [no, no, no, no, "short"],
-    [gone, gone, gone, gone, "short"],
-    [no, gone, lost, lost, "short"],
-    [ok, ok, lost, lost, "open"],
-    [ok, ok, no, lost, "open"],
-    [ok, lost, lost, gone, "open"],
-    [lost, lost, lost, lost, "open"],
+    [ok, ok, gone, gone, "no-quorum"],
+    [ok, ok, no, gone, "no-quorum"],
+    [ok, no, no, ok, "no-quorum"],
+    [no, no, no, no, "no-quorum"],
+    [gone, gone, gone, gone, "no-quorum"],
+    [no, gone, lost, lost, "no-quorum"],
+    [ok, ok, lost, lost, "undecided"],
+    [ok, ok, no, lost, "undecided"],
+    [ok, lost, lost, gone, "undecided"],
+    [lost, lost, lost, lost, "undecided"],
   ])("%p %p %p %p is %s", (a, b, c, d, verdict) => {
     expect(evaluateCommit([a, b, c, d], 3)).toBe(verdict as "committed");
   });
 
-  test("no set of votes is both committed and short, and one more acceptance never makes the verdict worse", () => {
+  test("one more acceptance never makes the verdict worse", () => {
     const votes = [ok, none, no, gone, lost] as const;
-    const rank = { short: 0, open: 1, committed: 2 };
+    const rank = { "no-quorum": 0, undecided: 1, committed: 2 };
     for (let code = 0; code < 5 ** 4; code++) {
       const row = [0, 1, 2, 3].map((i) => votes[Math.floor(code / 5 ** i) % 5] as CommitVote);
       for (const quorum of [3, 4]) {
@@ -100,21 +100,21 @@ describe("the tally of an operation in doubt, on six drives with W = 4", () => {
   // rolled forward. "-": a drive without the operation. "?": no response, or the drive lacks the version of a removal.
   test.each([
     ["0000--", "committed"],
-    ["00??--", "open"],
-    ["000f--", "open"],
-    ["000--?", "open"],
-    ["000---", "short"],
-    ["0??---", "short"],
+    ["00??--", "undecided"],
+    ["000f--", "undecided"],
+    ["000--?", "undecided"],
+    ["000---", "no-quorum"],
+    ["0??---", "no-quorum"],
     ["55555-", "committed"],
-    ["5555f-", "open"],
-    ["5555-?", "open"],
-    ["5555--", "short"],
-    ["555?--", "short"],
-    ["ppp5--", "short"],
-    ["pp5?--", "short"],
-    ["pp??--", "open"],
-    ["pppp--", "open"],
-    ["ppp---", "short"],
+    ["5555f-", "undecided"],
+    ["5555-?", "undecided"],
+    ["5555--", "no-quorum"],
+    ["555?--", "no-quorum"],
+    ["ppp5--", "no-quorum"],
+    ["pp5?--", "no-quorum"],
+    ["pp??--", "undecided"],
+    ["pppp--", "undecided"],
+    ["ppp---", "no-quorum"],
   ])("%s is %s", (row, verdict) => {
     const drives = [...row];
     const holders = drives

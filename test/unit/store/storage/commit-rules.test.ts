@@ -49,7 +49,7 @@ test.each<[keyof typeof STATES, keyof typeof CHANGES, bigint, bigint | null, boo
   ["doubt", "put", 30n, null, false, "doubt"],
   ["doubt", "put", 5n, null, false, "doubt"],
   ["old", "put", 30n, 10n, false, ["more"]],
-  ["old", "put", 30n, 9n, false, "prior"],
+  ["old", "put", 30n, 9n, false, "precondition-failed"],
   ["none", "put", 30n, 0n, false, ["more"]],
   ["old", "remove", 30n, null, false, null],
   ["old", "remove another", 30n, null, false, "missing"],
@@ -91,10 +91,10 @@ test.each<[keyof typeof STATES, bigint, bigint, bigint, string]>([
   ["doubt", 20n, 20n, 0n, "rollBack"],
   ["doubt", 30n, 20n, 30n, "rollBack"],
   ["doubt", 29n, 20n, 30n, "refused"],
-  ["doubt", 30n, 19n, 0n, "gone"],
+  ["doubt", 30n, 19n, 0n, "not-held"],
   ["old", 30n, 10n, 0n, "refused"],
-  ["old", 30n, 20n, 0n, "gone"],
-  ["none", 30n, 20n, 0n, "gone"],
+  ["old", 30n, 20n, 0n, "not-held"],
+  ["none", 30n, 20n, 0n, "not-held"],
 ])("ROLLBACK over %p at %p of %p, fenced at %p: %s", (state, stamp, expected, fenced, answer) => {
   expect(decideRollBack(STATES[state], memory(fenced, 0n), { stamp, expect: expected })).toBe(
     answer as ReturnType<typeof decideRollBack>,
@@ -104,14 +104,14 @@ test.each<[keyof typeof STATES, bigint, bigint, bigint, string]>([
 test("ROLLBACK of an operation that was settled is refused, also if another one has followed", () => {
   const followed = { ...memory(0n, 0n), stamp: 10n, earlier: [5n] };
   expect(decideRollBack(STATES.old, followed, { stamp: 50n, expect: 5n })).toBe("refused");
-  expect(decideRollBack(STATES.old, followed, { stamp: 50n, expect: 6n })).toBe("gone");
+  expect(decideRollBack(STATES.old, followed, { stamp: 50n, expect: 6n })).toBe("not-held");
 });
 
 test.each<[keyof typeof STATES, bigint, bigint, bigint, unknown]>([
   // state stamp fenced last  answer
   ["old", 30n, 50n, 10n, ["more"]],
   ["none", 30n, 50n, 0n, ["more"]],
-  ["old", 10n, 50n, 10n, "there"],
+  ["old", 10n, 50n, 10n, "already-applied"],
   ["old", 9n, 50n, 10n, "refused"],
   ["old", 30n, 60n, 10n, "refused"],
   ["old", 30n, 50n, 51n, "refused"],

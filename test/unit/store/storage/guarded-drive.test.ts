@@ -17,7 +17,7 @@ const SPACE = { totalBytes: 1, freeBytes: 1, usedBytes: 0, freeInodes: 1, totalI
 function setup(
   answers: Partial<Drive>,
   canBeSpared = true,
-  isIncomplete = () => false,
+  isRebuilding = () => false,
 ): { drive: GuardedDrive; fire: () => void; states: DriveState[] } {
   const timers = new Set<() => void>();
   const clock = {
@@ -32,7 +32,7 @@ function setup(
   const drive = new GuardedDrive(inner, {
     clock,
     canBeSpared: () => canBeSpared,
-    isIncomplete,
+    isRebuilding,
     onState: (_endpoint, state) => states.push(state),
   });
   /** Time enough for a deadline, which is watched in quarters. */
