@@ -21,7 +21,7 @@ import type { Node } from "#features/node.ts";
 import { bucketNames, totalUsage, usageOfEach } from "#store/erasure/list/bucket-usage.ts";
 import { type Spaces, StoreSpace, storeParity } from "#store/erasure/pools/set-space.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import type { StoredUsage } from "#store/erasure/store.ts";
 import { physicalDrives, secondPositionOf } from "#store/heal/drives/physical-drives.ts";
 import { type HealStatus, healStatus } from "#store/heal/heal-status.ts";

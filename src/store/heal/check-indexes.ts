@@ -1,6 +1,6 @@
 /** Finds damaged key indexes by reading them. A drive that meets a damaged page starts to rebuild its index. */
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 
 const PAGE_ROWS = 1_000;

@@ -7,7 +7,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import type { HintStore } from "#store/erasure/repair/hint-store.ts";
 import { inspectKey } from "#store/erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import type { Entry, Job, Pass } from "#store/jobs/job.ts";
 import type { JobKind } from "#store/jobs/runner.ts";
 import { bucketsOfSet } from "#store/jobs/set-buckets.ts";

@@ -10,7 +10,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import type { HintFacts } from "#store/erasure/repair/hint-store.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import type { ManagedSet } from "./drives/managed-set.ts";
 import type { HealJobs } from "./heal-jobs.ts";
 import type { HealQueue } from "./heal-queue.ts";

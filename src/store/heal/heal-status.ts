@@ -5,8 +5,8 @@
 import { bucketNames, bucketUsage, SUMMED_AT_ONCE, totalUsage } from "#store/erasure/list/bucket-usage.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
 import { pollDrives } from "#store/erasure/set/query-drives.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import { type DriveReport, type HealReports, isBehind } from "./heal-report.ts";
 import { type HealWork, NO_WORK, secondsFor } from "./heal-work.ts";
 

@@ -4,7 +4,7 @@
  */
 import { compareKeys } from "#base/core/key-order.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import type { Entry, Pass } from "#store/jobs/job.ts";
 import type { IndexRangeRequest, IndexRangeResponse } from "#store/storage/drive/drive.ts";
 import { encodeKey } from "#store/storage/drive/key-path.ts";

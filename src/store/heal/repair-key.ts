@@ -10,7 +10,7 @@ import { type HealOptions, healKey } from "#store/erasure/repair/heal-version.ts
 import { inspectKey, type KeyCondition } from "#store/erasure/repair/inspect-key.ts";
 import type { HealOutcome, LostVersion } from "#store/erasure/set/damage.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import type { ObjectPath } from "#store/storage/drive/drive.ts";
 import { isUploadKey } from "#store/storage/drive/paths.ts";
 import { forgetLost, recordLost } from "./lost-records.ts";

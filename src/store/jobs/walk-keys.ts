@@ -8,7 +8,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { POOL_META_PATH } from "#store/erasure/layout/pool-meta.ts";
 import { walkSet } from "#store/erasure/repair/walk-set.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import { HEALED_SYSTEM_FOLDERS, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import type { Entry, Pass } from "./job.ts";
 import { bucketsOfSet } from "./set-buckets.ts";

@@ -1,7 +1,7 @@
 /** What the nodes of a run share: the drives, the time, and the first problem that was found. */
 import { settledOf } from "#store/erasure/protocol/doubts.ts";
 import { EVIDENCE_MS } from "#store/erasure/protocol/evidence-age.ts";
-import { majorityOf, versionQuorum } from "#store/erasure/set/quorum.ts";
+import { majorityOf, versionReadQuorum } from "#store/erasure/set/quorum.ts";
 import type { Stamp } from "#store/storage/drive/drive.ts";
 import { versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
@@ -140,7 +140,7 @@ export class World {
     return headersOn(this.drive(index)).some((header) => {
       const isCopy = ({ writeStamp }: XlHeader): boolean => writeStamp === header.writeStamp;
       const copies = this.drives.filter((drive) => headersOn(drive).some(isCopy)).length;
-      const needed = versionQuorum(header, this.size, this.shape.data);
+      const needed = versionReadQuorum(header, this.size, this.shape.data);
       return copies === needed && copies >= majorityOf(this.size) && !this.acknowledged.has(header.writeStamp);
     });
   }

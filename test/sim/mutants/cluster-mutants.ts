@@ -99,7 +99,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "nodes: a pausing node is not waited for",
-    file: "src/store/erasure/set/redundancy.ts",
+    file: "src/store/erasure/set/quorum.ts",
     find: " || drive.isUnresponsive === true",
     replace: "",
     by: "test/sim/cluster/spare-shards.slow.ts",

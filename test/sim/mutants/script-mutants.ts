@@ -483,7 +483,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   },
   {
     name: "patch-without-spare",
-    file: "src/store/erasure/protocol/quorums.ts",
+    file: "src/store/erasure/set/quorum.ts",
     find: '    case "removal":\n      return spareMajorityOf',
     replace: '      return majority;\n    case "removal":\n      return spareMajorityOf',
     test: "three of five drives do not acknowledge",
@@ -602,7 +602,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   },
   {
     name: "shardless-has-no-spare-node",
-    file: "src/store/erasure/protocol/quorums.ts",
+    file: "src/store/erasure/set/quorum.ts",
     find: 'case "shardless":\n    case "marker": {',
     replace: 'case "shardless":\n      return 0;\n    case "marker": {',
     test: "one of three nodes dies",
@@ -679,7 +679,7 @@ const EDITS: readonly (Omit<Mutant, "by"> & Partial<Mutant>)[] = [
   },
   {
     name: "machine-counts-for-removal",
-    file: "src/store/erasure/protocol/quorums.ts",
+    file: "src/store/erasure/set/quorum.ts",
     find: "usual.quorum + asked.length - 1",
     replace: "usual.quorum",
     test: "is not acknowledged by a replaced machine",

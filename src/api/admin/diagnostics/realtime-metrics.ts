@@ -7,7 +7,7 @@ import { nanoseconds } from "#base/observe/live/trace.ts";
 import type { Counters } from "#base/observe/metrics/kernel-counters.ts";
 import type { TimedCount } from "#base/observe/metrics/last-minute.ts";
 import type { Node } from "#features/node.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 import { durationMsOf, streamReply } from "../live-operations.ts";
 import type { NodeSample, SamplePart } from "./node-samples.ts";

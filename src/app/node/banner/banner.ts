@@ -9,7 +9,7 @@ import { changeText } from "#base/observe/status/resize-facts.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { shortPaths } from "#base/sys/open-folders.ts";
 import { usableSpaceOf } from "#store/erasure/pools/set-space.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import { physicalDrives, type Slot } from "#store/heal/drives/physical-drives.ts";
 import { driveOf } from "#store/storage/drive/paths.ts";
 import { whileResponsive } from "#store/storage/files/while-responsive.ts";

@@ -9,7 +9,7 @@ import type { EventLoopLag } from "#base/observe/event-loop-lag.ts";
 import type { Log } from "#base/observe/log.ts";
 import type { Loop, Loops } from "#base/observe/loops.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import type { ManagedSet } from "#store/heal/drives/managed-set.ts";
 import type { DriveReport, HealReports, HealSurvey, NodeReport } from "#store/heal/heal-report.ts";
 

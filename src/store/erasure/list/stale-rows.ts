@@ -12,9 +12,8 @@ import { placeOf } from "../read/locate.ts";
 import { isCorruptMetaError, isUnrecoverable } from "../repair/clear-damage.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { isOnline } from "../set/health.ts";
 import { pollDrives, queryDrives } from "../set/query-drives.ts";
-import { majorityOf } from "../set/quorum.ts";
+import { isOnline, majorityOf } from "../set/quorum.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 
 const ROWS_AT_ONCE = 256;

@@ -10,9 +10,9 @@ import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { basisOf } from "../protocol/basis.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { headersIn } from "../protocol/other-pools.ts";
-import { quorumsOfRemoval } from "../protocol/quorums.ts";
 import type { PlacedVersion } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { quorumsOfRemoval } from "../set/quorum.ts";
 import type { LockedKey } from "../write/change-version.ts";
 
 /**

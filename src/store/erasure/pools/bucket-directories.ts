@@ -6,9 +6,8 @@
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Drive, DriveOutcome } from "#store/storage/drive/drive.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { isOnline } from "../set/health.ts";
 import { queryDrives } from "../set/query-drives.ts";
-import { readQuorum } from "../set/quorum.ts";
+import { isOnline, readQuorum } from "../set/quorum.ts";
 
 /** The buckets, sorted by name. Throws QuorumError if no set has a read quorum. */
 export async function listBucketDirectories(sets: readonly ErasureSet[]): Promise<readonly { name: string }[]> {

@@ -52,8 +52,7 @@ import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { setsLeft } from "../set/health.ts";
 import { SetChooser } from "../set/placement.ts";
-import { majorityOf } from "../set/quorum.ts";
-import { parityFor } from "../set/redundancy.ts";
+import { majorityOf, parityFor } from "../set/quorum.ts";
 import { hasSucceeded, writeToDrives, writeToQuorum } from "../set/write-to-drives.ts";
 import { stageShards } from "../shards/write-shards.ts";
 import type {

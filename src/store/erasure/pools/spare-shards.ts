@@ -8,8 +8,7 @@ import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import type { UploadHost } from "../layout/pool-layout.ts";
 import { findVersion, type LocatedKey, type PlacedVersion, storedIn } from "../read/locate.ts";
 import { dataState, healKey } from "../repair/heal-version.ts";
-import { readQuorum } from "../set/quorum.ts";
-import { ackWanted, countAvailable } from "../set/redundancy.ts";
+import { countAvailable, fastQuorumFor, readQuorum } from "../set/quorum.ts";
 import type { StoredVersion } from "../store.ts";
 import { bodyOf, classParityOf } from "../write/copy-version.ts";
 import { isCodingOf } from "../write/staged-shards.ts";
@@ -37,7 +36,7 @@ export async function countShards(version: PlacedVersion): Promise<ShardCount> {
   const needed =
     body.type === VERSION_TYPE.deleteMarker || body.sizeBytes === 0 ? readQuorum(set.size) : body.dataShards;
   const parity = Math.min(classParityOf(set, reading.key, body), set.size - needed);
-  return { found, needed, wanted: ackWanted(set, needed, parity, countAvailable(set)) };
+  return { found, needed, wanted: fastQuorumFor(set, needed, parity, countAvailable(set)) };
 }
 
 /** Throws QuorumError, and has the key healed, unless the version could be acknowledged. */

@@ -1,6 +1,6 @@
 /** CommitPlan: what a writer hands to `commitChange`. It says what to change, on which condition, and whom to tell. */
 import type { Change, ObjectPath, Stamp } from "#store/storage/drive/drive.ts";
-import type { Quorums } from "./quorums.ts";
+import type { Quorums } from "../set/quorum.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
 

@@ -35,7 +35,7 @@ export interface RoundRules {
    * Hung drives may be abandoned once this many drives have succeeded, or have responded with at least one refusal.
    * Absent: every drive is waited for until `enough` have succeeded.
    */
-  readonly fewest?: number;
+  readonly spareQuorum?: number;
   /** The commit removes a version, so a drive that does not have it counts as a success. */
   readonly removes: boolean;
   /** The remaining drives are waited for until they count as hung, not just for the grace period. */
@@ -146,8 +146,8 @@ export class CommitRound implements GraceWaiter, Watched {
 
   /** Whether a precommit or a rollback could decide the write without the drives that have not responded. */
   private get mayProceed(): boolean {
-    const { fewest = Number.POSITIVE_INFINITY } = this.rules;
-    return this.done >= fewest || (this.isRefused && this.set.size - this.left >= fewest);
+    const { spareQuorum = Number.POSITIVE_INFINITY } = this.rules;
+    return this.done >= spareQuorum || (this.isRefused && this.set.size - this.left >= spareQuorum);
   }
 
   /** Polls the stragglers, and abandons them if all are hung. */

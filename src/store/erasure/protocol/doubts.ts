@@ -13,7 +13,14 @@ import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { isReadable, versionsIn } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
-import { ackQuorum, holdersMin, majorityOf, readQuorum, spareMajorityOf, versionQuorum } from "../set/quorum.ts";
+import {
+  holdersMin,
+  majorityOf,
+  readQuorum,
+  spareMajorityOf,
+  versionReadQuorum,
+  versionWriteQuorum,
+} from "../set/quorum.ts";
 import { versionName } from "./merge-versions.ts";
 import { evaluateTally, tallyOf } from "./tally.ts";
 
@@ -43,7 +50,7 @@ export function changeOf(doubt: KeyState): Changed {
 
 /** W of the operation, as `quorumsOf` gave it to its writer. */
 export function doubtQuorum(doubt: KeyState, drives: number, defaultData: number): number {
-  const quorums = changeOf(doubt).added.map((header) => ackQuorum(header, drives, defaultData));
+  const quorums = changeOf(doubt).added.map((header) => versionWriteQuorum(header, drives, defaultData));
   return quorums.length === 0 ? spareMajorityOf(drives) : Math.max(majorityOf(drives), ...quorums);
 }
 
@@ -55,7 +62,9 @@ export function doubtCopies(doubt: KeyState, drives: number, defaultData: number
   const { put, added } = changeOf(doubt);
   const copies = put
     .filter(({ header }) => added.includes(header))
-    .map((version) => (needsShards(version) ? versionQuorum(version.header, drives, defaultData) : readQuorum(drives)));
+    .map((version) =>
+      needsShards(version) ? versionReadQuorum(version.header, drives, defaultData) : readQuorum(drives),
+    );
   return Math.max(holdersMin(drives), ...copies);
 }
 

@@ -5,7 +5,7 @@ import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import type { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { compareHeaders, isSameHeader, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
-import { ackQuorum, readQuorum, versionQuorum } from "../set/quorum.ts";
+import { readQuorum, versionReadQuorum, versionWriteQuorum } from "../set/quorum.ts";
 
 /** One drive's state of a key. A drive that was not queried, failed or timed out has no view. */
 export interface View {
@@ -100,7 +100,7 @@ export function mergeVersions(
   for (const [name, votes] of votesByName(views)) {
     const had = votes.length + (vanished.get(name)?.length ?? 0);
     const { header, holders } = lastChanged(votes);
-    const needed = versionQuorum(header, drives, defaultData);
+    const needed = versionReadQuorum(header, drives, defaultData);
     const hasTooFewCopies = had < Math.min(needed, readQuorum(drives));
     const isDistrusted = votes.every((vote) => vote.isBehind) && (hasTooFewCopies || !isOnlyReplacedMissing);
     const isUnproven =
@@ -109,7 +109,7 @@ export function mergeVersions(
     if (isUnproven) {
       dropped.push(header);
       const inconclusive = unresponsive + views.filter((view) => mayHaveLost(view) && !holds(votes, view.drive)).length;
-      if (had + inconclusive >= ackQuorum(header, drives, defaultData)) undecided.push(header);
+      if (had + inconclusive >= versionWriteQuorum(header, drives, defaultData)) undecided.push(header);
       continue;
     }
 
@@ -124,7 +124,7 @@ export function mergeVersions(
   const hasRemnants =
     dropped.some((header) => (accepted.get(header.versionId)?.header.writeStamp ?? -1n) < header.writeStamp) ||
     // Drives that responded before a write reached them must not make its version appear lost.
-    versions.some(({ header, copies }) => copies.length < versionQuorum(header, drives, defaultData));
+    versions.some(({ header, copies }) => copies.length < versionReadQuorum(header, drives, defaultData));
   return { versions, undecided, differing, hasRemnants };
 }
 

@@ -7,10 +7,10 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { nameOf } from "#store/storage/drive/drive.ts";
 import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
+import { quorumsOf } from "../set/quorum.ts";
 import type { CommitPlan } from "./commit-plan.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { patchChanges } from "./patch-changes.ts";
-import { quorumsOf } from "./quorums.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
 

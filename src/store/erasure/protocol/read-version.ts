@@ -16,7 +16,7 @@ import { isReadable } from "#store/storage/xl-meta/xl-meta.ts";
 import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { takeNext, takeUntil } from "../set/overdue-calls.ts";
-import { majorityOf, readQuorum, spareMajorityOf, writeQuorum } from "../set/quorum.ts";
+import { majorityOf, minimalQuorum, spareMajorityOf, writeQuorum } from "../set/quorum.ts";
 import { isOutdated } from "./evidence-age.ts";
 import { agreeing, InDoubt, type KeyReading, reconcileKey, UnstableKey } from "./reconcile-key.ts";
 import { addVanished } from "./vanished-copies.ts";
@@ -76,11 +76,6 @@ async function readEach(set: ErasureSet, key: ObjectPath, by: typeof reconcile):
 
   await addVanished(set, key, states);
   return await stable(set, by(set, key, states), plainRead, by);
-}
-
-/** The number of drives that are queried first: enough for a quorum. */
-export function minimalQuorum(set: ErasureSet): number {
-  return Math.max(set.dataShards, readQuorum(set.size));
 }
 
 /**

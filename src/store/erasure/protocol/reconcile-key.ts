@@ -5,13 +5,12 @@
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { isInDoubt, type KeyState, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { later } from "#store/storage/drive/key-memory.ts";
-import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { fingerprint } from "#store/storage/index/index-row.ts";
 import { readMeta, type XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { isSameHeader, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { HintSink } from "../set/damage.ts";
-import { majorityOf, readQuorum } from "../set/quorum.ts";
+import { copiesMin, readQuorum } from "../set/quorum.ts";
 import { doubtQuorum, evaluateDoubts } from "./doubts.ts";
 import { type Merged, type MergedVersion, mergeVersions, type View } from "./merge-versions.ts";
 
@@ -86,11 +85,6 @@ interface Reconciled {
   readonly isDamaged: boolean;
 }
 
-/**
- * Matches paths of documents that only sherd writes, never MinIO. The configuration counts too: MinIO writes it to all
- * drives at its first start, so it is missing only in a store that sherd made.
- */
-const OWN_DOCUMENT = /(^|\/)\.sherd-[^/]*$|^config\/config\.json$/;
 const NONE: ReadonlySet<bigint> = new Set();
 const NO_HEADERS: readonly XlHeader[] = [];
 const NO_POSITIONS: readonly number[] = [];
@@ -231,16 +225,6 @@ function vanishedFiles(states: readonly (ReadState | undefined)[], views: readon
 
   const files = new Map(views.flatMap(({ meta }) => (meta === null ? [] : [[fingerprint(meta), meta] as const])));
   return lost.flatMap((print) => files.get(print) ?? []);
-}
-
-/**
- * The fewest copies that a committed version can have: while that many drives are unresponsive, the key cannot be
- * declared absent. MinIO accepts a version with k copies, whatever became of the others. Documents that only sherd
- * writes are on a majority of the drives, so buckets without such documents stay usable when every spare drive is gone.
- */
-export function copiesMin(set: SetShape, key: ObjectPath): number {
-  if (key.bucket === SYSTEM_BUCKET && OWN_DOCUMENT.test(key.path)) return majorityOf(set.size);
-  return Math.min(set.dataShards, readQuorum(set.size));
 }
 
 /**

@@ -105,7 +105,7 @@ function broadcast(set: ErasureSet, proposal: Proposal, known: Unsettled | undef
   const { plan } = proposal;
   const round = new CommitRound(set, plan.key, {
     enough: plan.quorums.fastQuorum,
-    fewest: plan.quorums.fewest,
+    spareQuorum: plan.quorums.spareQuorum,
     removes: isRemoval(plan),
     waitsForAll: plan.wantsAll === true,
   });
@@ -170,7 +170,7 @@ function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | nu
   if (!responses.some(isDamaged)) return NO_POSITIONS;
 
   const damaged = new Set([...responses.keys()].filter((i) => isDamaged(responses[i])));
-  const isNeeded = evaluateCommit(votesOf(plan, responses), plan.quorums.fewest) !== "committed";
+  const isNeeded = evaluateCommit(votesOf(plan, responses), plan.quorums.spareQuorum) !== "committed";
   return isNeeded ? damaged : NO_POSITIONS;
 }
 

@@ -106,7 +106,7 @@ async function resolveOwn(set: ErasureSet, hearing: Hearing, fenced: Fenced): Pr
  */
 export function prefersPrecommit({ quorums }: CommitPlan, votes: readonly CommitVote[], holders: number): boolean {
   const hasNoShards = quorums.kind !== "object" && quorums.kind !== "patch";
-  return hasNoShards && holders >= quorums.fewest && !votes.includes("refused");
+  return hasNoShards && holders >= quorums.spareQuorum && !votes.includes("refused");
 }
 
 /** True if the round has failed because of other coordinators, not of the drives, so that another may succeed. */

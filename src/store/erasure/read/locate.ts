@@ -24,7 +24,7 @@ import { type KeyReading, UndecidedVersion, UnstableKey } from "../protocol/reco
 import { storedParts, versionOn } from "../protocol/shard-sources.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { queryDrives } from "../set/query-drives.ts";
-import { readQuorum, versionQuorum } from "../set/quorum.ts";
+import { readQuorum, versionReadQuorum } from "../set/quorum.ts";
 import type { StoredVersion } from "../store.ts";
 import { pickVersion } from "./pick-version.ts";
 
@@ -334,7 +334,7 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionRank)
 /** False if all drives responded and too few of them have the version. */
 function mayBeReadable({ set, reading }: PoolReading, header: XlHeader): boolean {
   const copies = reading.metas.filter((meta) => meta?.find(header.versionId)?.header.writeStamp === header.writeStamp);
-  return reading.states.includes(undefined) || copies.length >= versionQuorum(header, set.size, set.dataShards);
+  return reading.states.includes(undefined) || copies.length >= versionReadQuorum(header, set.size, set.dataShards);
 }
 
 /** Summaries of the versions of a key for a listing, newest first. */

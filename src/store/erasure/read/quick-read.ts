@@ -29,9 +29,10 @@ import {
   type ObjectVersion,
   readVersion,
 } from "#store/storage/xl-meta/xl-meta-version.ts";
-import { isWhole, minimalQuorum, votersOf } from "../protocol/read-version.ts";
+import { isWhole, votersOf } from "../protocol/read-version.ts";
 import { storedParts } from "../protocol/shard-sources.ts";
 import { type ErasureSet, groupByNode } from "../set/erasure-set.ts";
+import { minimalQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import type { ShardLocation } from "../shards/shard-layout.ts";
 import type { StoredVersion } from "../store.ts";

@@ -9,8 +9,7 @@ import type { Drive, DriveOutcome, ObjectPath, PartAttempts } from "#store/stora
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { decodePartMeta, type PartRecord } from "#store/storage/xl-meta/part-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { writeQuorum } from "../set/quorum.ts";
-import { countAvailable, parityFor, spareOf } from "../set/redundancy.ts";
+import { countAvailable, parityFor, spareOf, writeQuorum } from "../set/quorum.ts";
 import { FrameAppender, type Frames } from "../shards/frame-appender.ts";
 import { rebuildPart } from "../shards/rebuild-shards.ts";
 import type { ShardLayout, ShardLocation } from "../shards/shard-layout.ts";

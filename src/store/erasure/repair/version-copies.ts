@@ -7,8 +7,7 @@ import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { isOnline } from "../set/health.ts";
-import { versionQuorum } from "../set/quorum.ts";
+import { isOnline, versionReadQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { dataState, type HealOptions } from "./heal-version.ts";
 
@@ -42,7 +41,7 @@ export async function versionCopies(set: ErasureSet, key: ObjectPath, how: HealO
     }
 
     const body = decodeVersion(held.body);
-    const dataShards = versionQuorum(header, set.size, set.dataShards);
+    const dataShards = versionReadQuorum(header, set.size, set.dataShards);
     found.push({
       versionId: header.versionId,
       dataShards,

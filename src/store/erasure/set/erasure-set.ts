@@ -211,7 +211,7 @@ export class ErasureSet {
     return this.size - this.standardParity;
   }
 
-  /** The number of parity shards of a storage class while all drives are online; see redundancy.ts. */
+  /** The number of parity shards of a storage class while all drives are online; see quorum.ts. */
   classParity(bucket: string, storageClass: string): number {
     if (bucket === ".minio.sys") return Math.floor(this.size / 2);
     if (storageClass !== "REDUCED_REDUNDANCY") return this.standardParity;

@@ -5,7 +5,7 @@
  */
 import type { Drive } from "#store/storage/drive/drive.ts";
 import type { ErasureSet } from "./erasure-set.ts";
-import { readQuorum, spareMin, writeQuorum } from "./quorum.ts";
+import { healthQuorum, isOnline, readQuorum } from "./quorum.ts";
 
 /** The parts of an ErasureSet that the health check needs. */
 export type CheckedSet = Pick<ErasureSet, "poolIndex" | "setIndex" | "standardParity"> & {
@@ -50,11 +50,6 @@ export function rebuildingIn(sets: readonly ErasureSet[]): (driveId: string) => 
   return (driveId) => ids.includes(driveId);
 }
 
-/** True unless the position is empty or its drive is faulty. */
-export function isOnline(drive: Pick<Drive, "state"> | null): boolean {
-  return drive !== null && drive.state !== "faulty";
-}
-
 /** Counts a set's online drives against the read and write quorums of its standard parity. */
 export function setHealth(set: CheckedSet, query: HealthQuery = {}): SetHealth {
   const drives = set.drives.length;
@@ -62,7 +57,7 @@ export function setHealth(set: CheckedSet, query: HealthQuery = {}): SetHealth {
 
   const present = set.drives.filter((drive) => drive !== null && isOnline(drive) && query.without?.(drive.id) !== true);
   const healing = present.filter((drive) => drive !== null && query.isHealing?.(drive.id) === true).length;
-  const write = Math.max(writeQuorum(k, set.standardParity), readQuorum(drives) + spareMin(drives, set.standardParity));
+  const write = healthQuorum(drives, set.standardParity);
   const online = present.length;
 
   return {

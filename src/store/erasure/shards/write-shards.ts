@@ -23,8 +23,7 @@ import { PAGE_BYTES, step } from "#base/sys/disk.ts";
 import { type Drive, DriveError, type DriveOutcome, whenBuffersFreed } from "#store/storage/drive/drive.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import { type ErasureSet, isOnThisNode } from "../set/erasure-set.ts";
-import { writeQuorum } from "../set/quorum.ts";
-import { ackFloor, spareOf } from "../set/redundancy.ts";
+import { lowestSpareQuorum, spareOf, writeQuorum } from "../set/quorum.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 import { BlockInSlots, type BlockPiece, type RunRequest } from "./block-slots.ts";
 import { FirstBytes } from "./first-bytes.ts";
@@ -275,7 +274,10 @@ export class ShardFiles {
   ) {
     this.writers = new Array<FrameAppender | null>(set.size).fill(null);
     this.bufferReleases = new Array<Promise<void> | null>(set.size).fill(null);
-    this.quorum = Math.max(writeQuorum(set.size - options.parity, options.parity), ackFloor(set, options.classParity));
+    this.quorum = Math.max(
+      writeQuorum(set.size - options.parity, options.parity),
+      lowestSpareQuorum(set, options.classParity),
+    );
     this.wanted = set.size - options.parity + spareOf(set, options.classParity);
 
     this.failed = set.drives.map((drive, position) => drive === null || !on.has(position));
@@ -295,8 +297,8 @@ export class ShardFiles {
     const others = this.alive - hanging.length;
     for (const position of hanging) {
       const isUnresponsive = set.drives[position]?.isUnresponsive === true;
-      const fewest = isUnresponsive ? Math.max(this.wanted, this.quorum) : this.quorum;
-      if (others >= fewest) this.fail(position, new DriveError("Faulty", `${set.drives[position]?.endpoint} hangs`));
+      const needed = isUnresponsive ? Math.max(this.wanted, this.quorum) : this.quorum;
+      if (others >= needed) this.fail(position, new DriveError("Faulty", `${set.drives[position]?.endpoint} hangs`));
     }
   }
 

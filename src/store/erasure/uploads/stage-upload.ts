@@ -19,8 +19,7 @@ import {
   type UploadLocation,
   verifyUnchanged,
 } from "../repair/upload-parts.ts";
-import { writeQuorum } from "../set/quorum.ts";
-import { ackFloor, isAvailable, spareOf } from "../set/redundancy.ts";
+import { isAvailable, lowestSpareQuorum, spareOf, writeQuorum } from "../set/quorum.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 import type { UploadPart } from "../store.ts";
 import { type Elsewhere, ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
@@ -96,7 +95,7 @@ async function completeHolders(
 
     // A drive that lacks a part has often missed it because it hangs, which this node may not have noticed yet.
     const { promise: abandoned, resolve } = Promise.withResolvers<false>();
-    const isNeeded = whole.length < ackFloor(place.set, place.parity);
+    const isNeeded = whole.length < lowestSpareQuorum(place.set, place.parity);
     const repair = { held, targets: [position], ...(isNeeded ? {} : { onHang: () => resolve(false) }) };
     if (await Promise.race([rebuildParts(place, lackingOn(has), repair), abandoned])) whole.push(position);
   }

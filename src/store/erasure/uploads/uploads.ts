@@ -30,7 +30,6 @@ import { decodeVersion, type ObjectVersion } from "#store/storage/xl-meta/xl-met
 import type { PoolsOptions, UploadHost } from "../layout/pool-layout.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { Contention } from "../protocol/contention.ts";
-import { quorumsOf } from "../protocol/quorums.ts";
 import { inPool } from "../read/key-locator.ts";
 import { type PlacedVersion, placeOf, storedVersion } from "../read/locate.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
@@ -43,11 +42,9 @@ import {
 } from "../repair/upload-parts.ts";
 import { namesInTime, namesOnQuorum } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { isOnline } from "../set/health.ts";
 import { takeUntil } from "../set/overdue-calls.ts";
 import { pollDrives } from "../set/query-drives.ts";
-import { majorityOf, writeQuorum } from "../set/quorum.ts";
-import { countAvailable, parityFor } from "../set/redundancy.ts";
+import { countAvailable, isOnline, majorityOf, parityFor, quorumsOf, writeQuorum } from "../set/quorum.ts";
 import { writeToQuorum } from "../set/write-to-drives.ts";
 import type {
   Committed,

@@ -17,14 +17,13 @@ import type { CommitPlan } from "../protocol/commit-plan.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
 import { patchChanges } from "../protocol/patch-changes.ts";
-import { type Quorums, quorumsOf, quorumsOfRemoval } from "../protocol/quorums.ts";
 import type { PoolReading } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { WriteConflict } from "../protocol/write-on-read.ts";
 import { type LocatedKey, type PlacedVersion, placedEntries } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { countAvailable } from "../set/redundancy.ts";
+import { countAvailable, type Quorums, quorumsOf, quorumsOfRemoval } from "../set/quorum.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 import { BLOCK_BYTES } from "../shards/write-shards.ts";
 import type { Committed, StoredPart, VersionChange, VersionPatch } from "../store.ts";
@@ -170,9 +169,12 @@ function timed(
 }
 
 /** The `missedBy` of a version without shards, which cannot be re-encoded. Throws if it has no spare copy. */
-export function requireSpareCopy(set: ErasureSet, { quorum, fewest }: Quorums): NonNullable<CommitPlan["missedBy"]> {
+export function requireSpareCopy(
+  set: ErasureSet,
+  { quorum, spareQuorum }: Quorums,
+): NonNullable<CommitPlan["missedBy"]> {
   return (missed) => {
-    if (fewest > quorum && set.size - missed.length < fewest) {
+    if (spareQuorum > quorum && set.size - missed.length < spareQuorum) {
       throw new QuorumError("OutcomeUnknown", "the write has no spare copy; the outcome is unknown");
     }
   };

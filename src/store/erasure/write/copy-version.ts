@@ -19,12 +19,11 @@ import { INLINE_DATA_KEY, type XlHeader } from "#store/storage/xl-meta/xl-meta-h
 import type { AnyVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
-import { quorumsOf } from "../protocol/quorums.ts";
 import { storedParts, versionOn } from "../protocol/shard-sources.ts";
 import type { PlacedVersion } from "../read/locate.ts";
 import type { OpenedData } from "../read/open-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { countAvailable, parityFor } from "../set/redundancy.ts";
+import { countAvailable, parityFor, quorumsOf } from "../set/quorum.ts";
 import { type PartSource, type Shards, stageParts, stageShards } from "../shards/write-shards.ts";
 import type { StoredPart } from "../store.ts";
 import {

@@ -19,7 +19,7 @@ import type { ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { shardSources, storedParts } from "../protocol/shard-sources.ts";
 import type { PlacedVersion } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { isAvailable, parityFor } from "../set/redundancy.ts";
+import { isAvailable, parityFor } from "../set/quorum.ts";
 import { BLOCK_BYTES, ShardFiles } from "../shards/write-shards.ts";
 import type { LinkRequest, StoredPart } from "../store.ts";
 import { bodyOf, bytesToCopy, classParityOf } from "./copy-version.ts";

@@ -12,7 +12,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { PURGE_STATUS_KEY } from "#store/storage/xl-meta/replication-status.ts";
 import { NULL_VERSION_ID } from "#store/storage/xl-meta/uuid.ts";
 import { STAMP_KEY, stampEntry } from "#store/storage/xl-meta/version-stamp.ts";
-import { quorumsOf } from "../protocol/quorums.ts";
+import { quorumsOf } from "../set/quorum.ts";
 import type { CommitRequest, Committed } from "../store.ts";
 import { batchOf, type LockedKey, patchVersions } from "./change-version.ts";
 
@@ -35,7 +35,7 @@ export async function purgeIfMissed(at: LockedKey, versionIds: readonly string[]
   if (copies.length === set.size) return null;
 
   // A patch that cannot reach its quorum would block the key if this node died. The error has the key healed.
-  if (copies.length < quorumsOf({ kind: "patch" }, set).fewest) {
+  if (copies.length < quorumsOf({ kind: "patch" }, set).spareQuorum) {
     throw new QuorumError("WriteQuorum", `the version is on only ${counted(copies.length, "drive")}`, {
       lacksVersion: true,
     });

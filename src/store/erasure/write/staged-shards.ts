@@ -11,9 +11,16 @@ import { pipeContent } from "#base/core/streams/pipe-content.ts";
 import type { DataSource, ObjectPath } from "#store/storage/drive/drive.ts";
 import { stagedFolder } from "#store/storage/drive/paths.ts";
 import type { ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
-import { type Quorums, quorumsOf } from "../protocol/quorums.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { ackFloor, countAvailable, isAvailable, parityFor, spareOf } from "../set/redundancy.ts";
+import {
+  countAvailable,
+  isAvailable,
+  lowestSpareQuorum,
+  parityFor,
+  type Quorums,
+  quorumsOf,
+  spareOf,
+} from "../set/quorum.ts";
 import { streamShards } from "../shards/read-shards.ts";
 import type { ShardLayout } from "../shards/shard-layout.ts";
 import { BLOCK_BYTES, type PartSource, type Shards, stageParts } from "../shards/write-shards.ts";
@@ -108,7 +115,7 @@ export class StagedShards implements Staged {
     if (this.elsewhere !== null && this.elsewhere.source === undefined) return null;
 
     const available = countAvailable(set, this.usable);
-    const isShort = available < k + spareOf(set, classParity) && available >= this.fewest;
+    const isShort = available < k + spareOf(set, classParity) && available >= this.spareQuorum;
     const mayAddParity = isShort && parityFor(set, classParity, available) > this.current.parity;
     return mayAddParity ? null : quorumsOf({ kind: "object", k, classParity, available }, set);
   }
@@ -118,14 +125,14 @@ export class StagedShards implements Staged {
     return this.quorums()?.fastQuorum ?? null;
   }
 
-  private get fewest(): number {
-    return ackFloor(this.set, this.content.classParity);
+  private get spareQuorum(): number {
+    return lowestSpareQuorum(this.set, this.content.classParity);
   }
 
   /** Stops counting on these drives. False: that changes nothing, or too few are left for any coding. */
   exclude(positions: readonly number[]): boolean {
     const left = this.usable.difference(new Set(positions));
-    if (left.size === this.usable.size || left.size < this.fewest) return false;
+    if (left.size === this.usable.size || left.size < this.spareQuorum) return false;
     this.usable = left;
     return true;
   }

@@ -3,7 +3,7 @@ import { messageOf } from "#base/core/message-of.ts";
 import type { Log } from "#base/observe/log.ts";
 import { inspectKey } from "#store/erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import { type PassJob, runOnce } from "#store/jobs/job-run.ts";
 import { walkKeys } from "#store/jobs/walk-keys.ts";
 import type { ObjectPath } from "#store/storage/drive/drive.ts";

@@ -7,7 +7,7 @@ import { messageOf } from "#base/core/message-of.ts";
 import { createLog, type Log } from "#base/observe/log.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import type { Entry, Pass } from "#store/jobs/job.ts";
 import { type PassJob, runOnce } from "#store/jobs/job-run.ts";
 import { walkKeys } from "#store/jobs/walk-keys.ts";

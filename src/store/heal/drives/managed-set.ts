@@ -9,7 +9,7 @@ import { spacesOf } from "#store/erasure/pools/set-space.ts";
 import { HintStore } from "#store/erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
 import { ErasureSet, type SetHooks, type SetResources } from "#store/erasure/set/erasure-set.ts";
-import { spareMin, writeQuorum } from "#store/erasure/set/quorum.ts";
+import { spareQuorumFor } from "#store/erasure/set/quorum.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { clearRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import type { DriveRecord } from "#store/storage/slot/drive-identity.ts";
@@ -69,8 +69,8 @@ export class ManagedSet implements SetOfSlot {
   }
 
   canSpare(place: DriveSlot): boolean {
-    const { size, dataShards, standardParity } = this.set;
-    const needed = Math.max(writeQuorum(dataShards, standardParity), dataShards + spareMin(size, standardParity));
+    const { dataShards, standardParity } = this.set;
+    const needed = spareQuorumFor(this.set, dataShards, standardParity);
 
     // Drives on one busy disk stall together. None of them can stand in for another.
     const others = this.slots.filter((slot) => slot !== place).map(({ remote, guard }) => remote ?? guard);

@@ -6,7 +6,7 @@
 
 import { delayAfter } from "#base/core/backoff.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import { JOB_BACKOFF } from "#store/jobs/failed-keys.ts";
 import type { Entry, Job, Pass } from "#store/jobs/job.ts";
 import type { JobKind } from "#store/jobs/runner.ts";

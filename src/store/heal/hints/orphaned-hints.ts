@@ -7,7 +7,7 @@ import { nodeNumbers, type Peers, peerAt } from "#base/core/peers.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { HintStore } from "#store/erasure/repair/hint-store.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 
 /** A node that restarts within this time replays its hints itself. */
 const GONE_MS = 10_000;

@@ -12,7 +12,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/health.ts";
+import { isOnline } from "#store/erasure/set/quorum.ts";
 import { DriveError, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 
 const REPLAY_REMOVALS = new RpcTopic(PEER_TOPIC.replayRemovals, {

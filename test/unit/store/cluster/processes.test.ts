@@ -11,7 +11,7 @@ import { PeerHandlers } from "#store/cluster/peer-handlers.ts";
 import { QuorumLocks } from "#store/cluster/quorum-locks.ts";
 import { RemoteHost, RemoteNode } from "#store/cluster/remote-node.ts";
 import { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { spareOf } from "#store/erasure/set/redundancy.ts";
+import { spareOf } from "#store/erasure/set/quorum.ts";
 import { Stamps } from "#store/erasure/set/stamps.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { mergeVersions } from "#store/erasure/protocol/merge-versions.ts";
 import { type CommitVote, evaluateCommit, evaluateTally, tallyOf, voteOfError } from "#store/erasure/protocol/tally.ts";
-import { majorityOf, versionQuorum, writeQuorum } from "#store/erasure/set/quorum.ts";
+import { majorityOf, versionReadQuorum, writeQuorum } from "#store/erasure/set/quorum.ts";
 import { applyChange } from "#store/storage/commit/commit-rules.ts";
 import { DriveError, type DriveErrorCode, PRECOMMITTED, UNKNOWN_BASIS } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
@@ -35,9 +35,9 @@ describe("quorums", () => {
     [16, 9, 8],
   ])("of %p drives a delete needs %p, and a marker counts with %p", (drives, needed, counts) => {
     expect(majorityOf(drives)).toBe(needed);
-    expect(versionQuorum({ type: 2, ecM: 0 }, drives, 3)).toBe(counts);
-    expect(versionQuorum({ type: 1, ecM: 2 }, drives, 3)).toBe(2);
-    expect(versionQuorum({ type: 1, ecM: 0 }, drives, 3)).toBe(3);
+    expect(versionReadQuorum({ type: 2, ecM: 0 }, drives, 3)).toBe(counts);
+    expect(versionReadQuorum({ type: 1, ecM: 2 }, drives, 3)).toBe(2);
+    expect(versionReadQuorum({ type: 1, ecM: 0 }, drives, 3)).toBe(3);
   });
 });
 

@@ -2,7 +2,26 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type ChangeShape, type QuorumSet, type Quorums, quorumsOf } from "#store/erasure/protocol/quorums.ts";
+import {
+  type ChangeShape,
+  copiesMin,
+  fastQuorumFor,
+  healthQuorum,
+  holdersMin,
+  lowestSpareQuorum,
+  majorityOf,
+  minimalQuorum,
+  type QuorumSet,
+  type Quorums,
+  quorumsOf,
+  readQuorum,
+  spareMajorityOf,
+  spareQuorumFor,
+  versionReadQuorum,
+  versionWriteQuorum,
+  writeQuorum,
+} from "#store/erasure/set/quorum.ts";
+import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 
 type Kind = ChangeShape["kind"];
 
@@ -28,7 +47,7 @@ function quorumsIn({ drives, parity, nodes, offline, k }: Situation, kind: Kind)
 }
 
 const TRUTH = `
-  drives parity nodes offline   k  kind        W fewest   F
+  drives parity nodes offline   k  kind        W  spare   F
        1      0     1       0   1  object      1      1   1
        2      1     1       0   1  object      2      2   2
        3      1     1       0   2  object      2      2   2
@@ -69,8 +88,8 @@ test.each(TRUTH.trim().split(/\n+/).slice(1))("%s", (row) => {
   const cells = row.trim().split(/ +/);
   const [drives = 0, parity = 0, nodes = 0, offline = 0, k = 0, , ...expected] = cells.map(Number);
 
-  const { quorum, fewest, fastQuorum } = quorumsIn({ drives, parity, nodes, offline, k }, cells[5] as Kind);
-  expect([quorum, fewest, fastQuorum]).toEqual(expected);
+  const { quorum, spareQuorum, fastQuorum } = quorumsIn({ drives, parity, nodes, offline, k }, cells[5] as Kind);
+  expect([quorum, spareQuorum, fastQuorum]).toEqual(expected);
 });
 
 test("the table in the protocol's page is the code's", () => {
@@ -94,4 +113,35 @@ test("the table in the protocol's page is the code's", () => {
 
   const printed = Object.fromEntries(rows.map(([kind = "", , ...cells]) => [kind.replaceAll("`", ""), cells]));
   expect(printed).toEqual(expected);
+});
+
+test.each([
+  { k: 2, m: 2 },
+  { k: 3, m: 2 },
+  { k: 12, m: 4 },
+])("the table at the top of quorum.ts is the code's, for $k data and $m parity shards", ({ k, m }) => {
+  const source = readFileSync(join(import.meta.dir, "../../../..", "src/store/erasure/set/quorum.ts"), "utf8");
+  const lines = source.split("\n").filter((line) => line.startsWith(" * | "));
+  const [head = [], ...rows] = lines.map((line) => line.split("|").map((cell) => cell.trim()));
+  const column = head.indexOf(`${k}+${m}`);
+  const printed = Object.fromEntries(rows.map((cells) => [cells[1], Number(cells[column])]));
+
+  const size = k + m;
+  const set = { size, dataShards: k, nodes: [], drives: [] };
+  const header = { type: VERSION_TYPE.object, ecM: k, ecN: m };
+  expect(printed).toEqual({
+    readQuorum: readQuorum(size),
+    versionReadQuorum: versionReadQuorum(header, size, k),
+    minimalQuorum: minimalQuorum(set),
+    copiesMin: copiesMin(set, { bucket: "bucket", path: "key" }),
+    majorityOf: majorityOf(size),
+    writeQuorum: writeQuorum(k, m),
+    versionWriteQuorum: versionWriteQuorum(header, size, k),
+    spareMajorityOf: spareMajorityOf(size),
+    spareQuorumFor: spareQuorumFor(set, k, m),
+    lowestSpareQuorum: lowestSpareQuorum(set, m),
+    fastQuorumFor: fastQuorumFor(set, k, m, size),
+    holdersMin: holdersMin(size),
+    healthQuorum: healthQuorum(size, m),
+  });
 });

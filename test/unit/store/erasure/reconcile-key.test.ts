@@ -4,8 +4,9 @@
  */
 import { describe, expect, test } from "bun:test";
 import { QuorumError } from "#base/core/quorum-error.ts";
-import { agreeing, copiesMin, reconcileKey } from "#store/erasure/protocol/reconcile-key.ts";
+import { agreeing, reconcileKey } from "#store/erasure/protocol/reconcile-key.ts";
 import { pickVersion } from "#store/erasure/read/pick-version.ts";
+import { copiesMin } from "#store/erasure/set/quorum.ts";
 import { applyChange } from "#store/storage/commit/commit-rules.ts";
 import type { KeyState } from "#store/storage/drive/drive.ts";
 import type { XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
