@@ -196,8 +196,8 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
     name: "nodes: a writer does not finish its write",
     file: RESOLVE,
-    find: "targets !== null",
-    replace: "targets !== null && writer === undefined",
+    find: 'forward.kind === "possible"',
+    replace: 'forward.kind === "possible" && writer === undefined',
     by: "test/sim/cluster/spare-shards.slow.ts",
     test: "a small PUT that hits a hung drive",
   },
@@ -252,7 +252,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
     name: "nodes: commit-over-doubt",
     file: RULES,
-    find: 'if (isInDoubt(state)) return "doubt";',
+    find: "if (isInDoubt(state)) return OTHER_IN_DOUBT;",
     replace: "",
     by: RACES,
     test: "two unfinished",

@@ -67,14 +67,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "stamp-equal",
     file: RULES,
-    find: 'if (stamp <= later(state.promised, state.stamp)) return "stale";',
+    find: "if (stamp <= later(state.promised, state.stamp)) return STALE;",
     replace: "",
     ...CLIENTS,
   },
   {
     name: "commit-over-doubt",
     file: RULES,
-    find: 'if (isInDoubt(state)) return "doubt";',
+    find: "if (isInDoubt(state)) return OTHER_IN_DOUBT;",
     replace: "",
     by: "test/unit/drive-contract/protocol.test.ts",
     test: "",
@@ -98,8 +98,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "no-prior (write without CAS)",
     file: RULES,
-    find: 'if (prior !== null && prior !== state.stamp) return "precondition-failed";',
-    replace: 'if (prior !== null && prior < 0n) return "precondition-failed";',
+    find: "if (prior !== null && prior !== state.stamp) return PRECONDITION_FAILED;",
+    replace: "if (prior !== null && prior < 0n) return PRECONDITION_FAILED;",
     by: "test/unit/drive-contract/protocol.test.ts",
     test: "",
   },

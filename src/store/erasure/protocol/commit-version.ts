@@ -30,7 +30,7 @@ import { changeOf } from "./doubts.ts";
 import { isOutdated } from "./evidence-age.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { type NextStep, nextStep } from "./next-step.ts";
-import { keepUnchanged } from "./other-pools.ts";
+import { fenceOtherPool } from "./other-pools.ts";
 import { unmarkPlan } from "./pool-mark.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
@@ -144,10 +144,10 @@ async function requireUnchanged(
   for (const pool of pools) await requireUnmarked(pool, background);
 
   const sentMs = set.clock.elapsedMs();
-  const unchanged = await Promise.all(pools.map((pool) => keepUnchanged(pool, stamp, background)));
+  const outcomes = await Promise.all(pools.map((pool) => fenceOtherPool(pool, stamp, background)));
 
   // A later change in another pool fences this set. One of its drives is replaced, forgets that, and would accept.
-  if (!unchanged.includes(false) && !isOutdated(set, sentMs)) return;
+  if (!outcomes.includes("must-reread") && !isOutdated(set, sentMs)) return;
   throw new WriteConflict(key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
 }
 

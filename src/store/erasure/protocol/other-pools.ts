@@ -43,11 +43,15 @@ export function headersIn(pools: readonly PoolReading[]): readonly XlHeader[] {
  * Fences the key, so that no change below `stamp` can take effect in this pool any more. False: the key has changed
  * since it was read and must be reread. Throws QuorumError if too few drives respond.
  */
-export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background: BackgroundWork): Promise<boolean> {
+export async function fenceOtherPool(
+  pool: PoolReading,
+  stamp: Stamp,
+  background: BackgroundWork,
+): Promise<"unchanged" | "must-reread"> {
   const { set, reading } = pool;
   const { key } = reading;
   const { unchanged, errors, hasChanged } = await fence(pool, stamp);
-  if (isGuarded(pool, unchanged)) return true;
+  if (isGuarded(pool, unchanged)) return "unchanged";
 
   if (!hasChanged && (errors.size > 0 || !hasUnread(pool))) {
     const { explanation, detail } = reasonsOf([...errors]);
@@ -59,7 +63,7 @@ export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background:
 
   await new Contention(set, key).clear(background); // if that fails, the next read reports why
   await set.clock.sleep(set.resources.rng.next() * PAUSE_MS);
-  return false;
+  return "must-reread";
 }
 
 /** True if an online drive did not respond to the read in time. The next read may include it. */

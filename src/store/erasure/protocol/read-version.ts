@@ -194,9 +194,11 @@ async function withoutSlow(set: ErasureSet, { key, states: first, how }: Pending
     const found = tryReconcile(set, key, states);
     const isStable = before?.every((state, i) => isUnchanged(state, states[i])) === true;
 
-    if (found instanceof InDoubt && responding.length >= majorityOf(set.size)) throw found;
-    if (found instanceof QuorumError) return null;
-    if (found.merged.undecided.length === 0 && (isStable || !mayBeChanging(set, found))) return found;
+    if (found.kind === "in-doubt" && responding.length >= majorityOf(set.size)) throw found.error;
+    if (found.kind !== "read") return null;
+
+    const { reading } = found;
+    if (reading.merged.undecided.length === 0 && (isStable || !mayBeChanging(set, reading))) return reading;
     if (isStable) return null;
 
     before = states;
@@ -206,15 +208,17 @@ async function withoutSlow(set: ErasureSet, { key, states: first, how }: Pending
   return null;
 }
 
-function tryReconcile(
-  set: ErasureSet,
-  key: ObjectPath,
-  states: readonly (KeyState | undefined)[],
-): KeyReading | QuorumError {
+type ReadAttempt =
+  | { readonly kind: "read"; readonly reading: KeyReading }
+  | { readonly kind: "in-doubt"; readonly error: InDoubt }
+  | { readonly kind: "no-quorum" };
+
+function tryReconcile(set: ErasureSet, key: ObjectPath, states: readonly (KeyState | undefined)[]): ReadAttempt {
   try {
-    return reconcile(set, key, states);
+    return { kind: "read", reading: reconcile(set, key, states) };
   } catch (error) {
-    if (error instanceof QuorumError) return error;
+    if (error instanceof InDoubt) return { kind: "in-doubt", error };
+    if (error instanceof QuorumError) return { kind: "no-quorum" };
     throw error;
   }
 }

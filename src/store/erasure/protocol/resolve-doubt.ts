@@ -46,6 +46,8 @@ type Decision = "settled" | "rolled-back" | "waiting";
 type Progress = Decision | "forwarded";
 export type DoubtResolution = Decision | "clear";
 type Decided = Omit<CommittedWrite, "key"> & { readonly kind: DoubtResolution };
+/** Whether an operation can reach W drives. `targets` can be empty if the holders alone suffice. */
+type ForwardPlan = { readonly kind: "possible"; readonly targets: readonly number[] } | { readonly kind: "impossible" };
 type Caller = Pick<Resolving, "isRebuild">;
 
 /** True if a drive of the set has an operation on this key in doubt. */
@@ -220,8 +222,10 @@ async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise
   if (verdict === "committed") return "settled";
   if (votes.superseded.length > 0) return await rollBack(set, resolving);
 
-  const targets = verdict === "undecided" || writer?.prefersCommit === true ? targetsOf(set, resolving, votes) : null;
-  if (targets !== null) return await rollForward(set, resolving, votes, targets);
+  if (verdict === "undecided" || writer?.prefersCommit === true) {
+    const forward = planRollForward(set, resolving, votes);
+    if (forward.kind === "possible") return await rollForward(set, resolving, votes, forward.targets);
+  }
   if (verdict === "no-quorum" || writer?.lacksQuorum === true) return await rollBack(set, resolving);
 
   return hasHeardAll ? await decideAfterLoss(set, resolving, votes) : "waiting";
@@ -247,8 +251,8 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
   const wanted = quorum - holders - lacking.length;
   if (wanted > targets.length) return await rollBack(set, resolving);
 
-  const objection = await objectionOfPools(set, resolving, votes);
-  if (objection !== null) return objection;
+  const pools = await consultOtherPools(set, resolving, votes);
+  if (pools !== "allowed") return pools;
   if (wanted > 0) return (await rollForwardDrives(set, resolving, targets, wanted)) < wanted ? "waiting" : "forwarded";
 
   // A patch is precommitted without the drive, the rebuild ends, and the next resolver counts the drive against it.
@@ -310,11 +314,11 @@ function mayYetTake(set: ErasureSet, resolving: Resolving, state: KeyState): boo
  * Null: the other pools allow the operation to be committed. A change there may have overlooked it, if a fence can miss
  * all holders. If all drives respond, so few are left of an acknowledged operation only after the loss of several.
  */
-async function objectionOfPools(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Decision | null> {
-  if (votes.holders + spareMajorityOf(set.size) > set.size) return null;
+async function consultOtherPools(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Decision | "allowed"> {
+  if (votes.holders + spareMajorityOf(set.size) > set.size) return "allowed";
 
   const basis = await checkBasis(set, resolving.key, resolving.fence, votes.acceptors);
-  if (basis === "intact") return null;
+  if (basis === "intact") return "allowed";
   return basis === "broken" && votes.hasHeardAll ? await rollBack(set, resolving) : "waiting";
 }
 
@@ -334,12 +338,12 @@ async function rollBack(set: ErasureSet, { key, fence, doubt, responses }: Resol
  * S3, S4: the positions of the drives that can be rolled forward. Null: they and the holders are fewer than W, or too
  * few drives hold the operation. Its writer needs no shards from them.
  */
-function targetsOf(set: ErasureSet, resolving: Resolving, votes: Votes): readonly number[] | null {
+function planRollForward(set: ErasureSet, resolving: Resolving, votes: Votes): ForwardPlan {
   const { doubt, writer } = resolving;
   const { holders, quorum, acceptors } = votes;
   const half = readQuorum(set.size);
   const copies = doubtCopies(doubt, set.size, set.dataShards);
-  if (holders < (writer === undefined ? copies : Math.min(half, copies))) return null;
+  if (holders < (writer === undefined ? copies : Math.min(half, copies))) return { kind: "impossible" };
 
   const isAble = (position: number): boolean => {
     const state = stateAt(resolving, position);
@@ -350,10 +354,11 @@ function targetsOf(set: ErasureSet, resolving: Resolving, votes: Votes): readonl
     return canApply(state, doubt) && acceptors.some((holder) => mayRollForward(state, holder)) && missedNothing;
   };
   const targets = [...votes.against, ...votes.inconclusive].filter(isAble);
-  if (holders + targets.length < quorum) return null;
+  if (holders + targets.length < quorum) return { kind: "impossible" };
 
   const survivors = survivorsOf(resolving, votes, [...votes.taken, ...targets]);
-  return survivors >= survivorsNeeded(set, resolving, votes) ? targets : null;
+  if (survivors < survivorsNeeded(set, resolving, votes)) return { kind: "impossible" };
+  return { kind: "possible", targets };
 }
 
 /** Brings an operation that may have been acknowledged up to W drives, and has them choose it. */
@@ -365,8 +370,8 @@ async function rollForward(
 ): Promise<Progress> {
   const { key, doubt, responses, writer } = resolving;
   const { holders, quorum } = votes;
-  const objection = await objectionOfPools(set, resolving, votes);
-  if (objection !== null) return objection;
+  const pools = await consultOtherPools(set, resolving, votes);
+  if (pools !== "allowed") return pools;
 
   const survivorsMin = survivorsNeeded(set, resolving, votes);
   const wanted = Math.max(0, quorum - holders, survivorsMin - survivorsOf(resolving, votes, votes.taken));

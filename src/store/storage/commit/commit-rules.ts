@@ -21,26 +21,45 @@ import { isReadable, readMeta, versionsIn, XlMeta } from "../xl-meta/xl-meta.ts"
 
 export type CommitRefusal = Extract<CommitResponse, { accepted: false }>["reason"];
 
+/** The drive refuses the change. `CommitResponse` explains the reasons. */
+interface Refused {
+  readonly kind: "refused";
+  readonly reason: CommitRefusal;
+}
+
+/** A drive's decision on a change. "damaged" means that the drive cannot decode the key's xl.meta. */
+type ChangeDecision = Applied | Refused | { readonly kind: "damaged" };
+
+// These decisions are constants, so that returning them allocates nothing.
+const OTHER_IN_DOUBT: Refused = { kind: "refused", reason: "doubt" };
+const STALE: Refused = { kind: "refused", reason: "stale" };
+const PRECONDITION_FAILED: Refused = { kind: "refused", reason: "precondition-failed" };
+const MISSING: Refused = { kind: "refused", reason: "missing" };
+const DAMAGED = { kind: "damaged" } as const;
+const ALREADY_APPLIED = { kind: "already-applied" } as const;
+const BLOCKED = { kind: "blocked" } as const;
+
 /** D1, COMMIT: returns the new xl.meta if the drive accepts the change, else the reason for refusing. */
-export function decideCommit(state: KeyState, change: Change, terms: CommitTerms): Applied | CommitRefusal | "damaged" {
+export function decideCommit(state: KeyState, change: Change, terms: CommitTerms): ChangeDecision {
   // Equal stamps do not prove equal versions. The guessed drive may have missed one, and would then show an empty key.
-  if (terms.leavesNothing === true && hasOtherVersions(state.meta, change))
-    return refusalOf(state, terms) ?? "precondition-failed";
+  if (terms.leavesNothing === true && hasOtherVersions(state.meta, change)) {
+    return refusalOf(state, terms) ?? PRECONDITION_FAILED;
+  }
 
   return refusalOf(state, terms) ?? decideChange(state.meta, change, terms.overDamage === true);
 }
 
 /** `decideCommit` for the removal of a key's only version, whose data are inline. It needs no xl.meta. */
-export function decideInlineRemoval(state: Omit<KeyState, "meta">, terms: CommitTerms): Applied | CommitRefusal {
+export function decideInlineRemoval(state: Omit<KeyState, "meta">, terms: CommitTerms): Applied | Refused {
   return refusalOf(state, terms) ?? REMOVED_INLINE;
 }
 
-function refusalOf(state: Omit<KeyState, "meta">, terms: CommitTerms): CommitRefusal | null {
+function refusalOf(state: Omit<KeyState, "meta">, terms: CommitTerms): Refused | null {
   const { stamp, prior, promised = null } = terms;
-  if (isInDoubt(state)) return "doubt";
-  if (stamp <= later(state.promised, state.stamp)) return "stale";
-  if (prior !== null && prior !== state.stamp) return "precondition-failed";
-  if (promised !== null && promised !== state.promised) return "precondition-failed";
+  if (isInDoubt(state)) return OTHER_IN_DOUBT;
+  if (stamp <= later(state.promised, state.stamp)) return STALE;
+  if (prior !== null && prior !== state.stamp) return PRECONDITION_FAILED;
+  if (promised !== null && promised !== state.promised) return PRECONDITION_FAILED;
   return null;
 }
 
@@ -53,16 +72,12 @@ function hasOtherVersions(meta: Uint8Array | null, change: Change): boolean {
  * "missing": the version to change does not exist. "damaged": the xl.meta cannot be decoded, so it is unknown whether
  * the version exists or what else a put would replace. Only `overDamage` lets a put replace such a file (ADR 0018).
  */
-function decideChange(
-  meta: Uint8Array | null,
-  change: Change,
-  overDamage: boolean,
-): Applied | "missing" | "precondition-failed" | "damaged" {
-  if (change.kind === "delete-versions" && hasOnlySome(meta, change.versionIds)) return "precondition-failed";
+function decideChange(meta: Uint8Array | null, change: Change, overDamage: boolean): ChangeDecision {
+  if (change.kind === "delete-versions" && hasOnlySome(meta, change.versionIds)) return PRECONDITION_FAILED;
 
   const applied = applyChange(meta, change);
-  if (applied === null) return isReadable(meta) ? "missing" : "damaged";
-  return applied.replacesDamaged && !overDamage ? "damaged" : applied;
+  if (applied === null) return isReadable(meta) ? MISSING : DAMAGED;
+  return applied.replacesDamaged && !overDamage ? DAMAGED : applied;
 }
 
 /**
@@ -130,10 +145,10 @@ export function decideRollForward(
   state: KeyState,
   { fenced, promised }: Memory,
   request: { readonly fence: Stamp; readonly stamp: Stamp; readonly change: Change },
-): Applied | "already-applied" | "refused" | "missing" | "precondition-failed" | "damaged" {
+): ChangeDecision | typeof ALREADY_APPLIED | typeof BLOCKED {
   const { fence, stamp, change } = request;
-  if (state.stamp === stamp && fenced === fence) return "already-applied";
-  if (fenced !== fence || state.stamp > stamp || promised > fence || isInDoubt(state)) return "refused";
+  if (state.stamp === stamp && fenced === fence) return ALREADY_APPLIED;
+  if (fenced !== fence || state.stamp > stamp || promised > fence || isInDoubt(state)) return BLOCKED;
   return decideChange(state.meta, change, true);
 }
 
@@ -153,6 +168,7 @@ export function decidePrecommit(
 // ---- changes apply to the drive's own xl.meta, so drives need not agree on older versions
 
 export interface Applied {
+  readonly kind: "applied";
   /** The new xl.meta; null = the key is removed. */
   readonly meta: Uint8Array | null;
   /** The new xl.meta as a SingleVersion, which is copied without being encoded first; null = not available. */
@@ -166,8 +182,8 @@ export interface Applied {
 }
 
 const NO_DIRECTORIES: readonly string[] = [];
-const GONE = { meta: null, single: null, parsed: "absent" } as const;
-const REMOVED_INLINE: Applied = { ...GONE, freedDirs: NO_DIRECTORIES, replacesDamaged: false };
+const NO_VERSIONS = { kind: "applied", meta: null, single: null, parsed: "absent" } as const;
+const REMOVED_INLINE: Applied = { ...NO_VERSIONS, freedDirs: NO_DIRECTORIES, replacesDamaged: false };
 
 /**
  * Applies a change to the drive's own xl.meta. Null: the version that a delete or a patch names does not exist. A file
@@ -179,7 +195,7 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
     return new AppliedSingleVersion(change.singleVersion, NO_DIRECTORIES);
   }
   if (current !== null && change.kind === "delete-version" && isOnly(current, change.versionId)) {
-    return gone(XlMeta.shared(current), change.versionId);
+    return withoutOnlyVersion(XlMeta.shared(current), change.versionId);
   }
 
   const found = readMeta(current, XlMeta.decode);
@@ -209,7 +225,7 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
 
       const kept = meta.dataDirs();
       const freedDirs = [...before].filter((dir) => !kept.has(dir));
-      return { ...(meta.versions.length === 0 ? GONE : encoded(meta)), freedDirs, replacesDamaged: false };
+      return { ...(meta.versions.length === 0 ? NO_VERSIONS : encoded(meta)), freedDirs, replacesDamaged: false };
     }
     case "patch":
     case "patch-versions": {
@@ -225,10 +241,11 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
     case "replace": {
       const old = meta.dataDirs();
       const parsed = XlMeta.decode(change.meta);
-      if (parsed.versions.length === 0) return { ...GONE, freedDirs: [...old], replacesDamaged: false };
+      if (parsed.versions.length === 0) return { ...NO_VERSIONS, freedDirs: [...old], replacesDamaged: false };
 
       const now = new Set(parsed.dataDirs());
       return {
+        kind: "applied",
         meta: change.meta,
         single: null,
         parsed,
@@ -246,13 +263,14 @@ function isOnly(bytes: Uint8Array, versionId: string): boolean {
 }
 
 /** The result of removing the only version of a key. */
-function gone(meta: XlMeta, versionId: string): Applied {
+function withoutOnlyVersion(meta: XlMeta, versionId: string): Applied {
   const freed = meta.dataDirFreedBy(versionId);
-  return { ...GONE, freedDirs: freed === "" ? NO_DIRECTORIES : [freed], replacesDamaged: false };
+  return { ...NO_VERSIONS, freedDirs: freed === "" ? NO_DIRECTORIES : [freed], replacesDamaged: false };
 }
 
 /** The result of a put that leaves the key with one version. */
 class AppliedSingleVersion implements Applied {
+  readonly kind = "applied";
   readonly replacesDamaged = false;
 
   constructor(
@@ -271,6 +289,6 @@ class AppliedSingleVersion implements Applied {
   }
 }
 
-function encoded(meta: XlMeta): { readonly meta: Uint8Array; readonly single: null; readonly parsed: XlMeta } {
-  return { meta: meta.encode(), single: null, parsed: meta };
+function encoded(meta: XlMeta): Omit<Applied, "freedDirs" | "replacesDamaged"> {
+  return { kind: "applied", meta: meta.encode(), single: null, parsed: meta };
 }

@@ -35,7 +35,8 @@ const CHANGES = { put: put(30n, "more"), remove: remove(), "remove another": rem
 
 /** The tags of the drive's resulting state, or why it refuses. */
 function reported(decision: ReturnType<typeof decideCommit | typeof decideRollForward>): unknown {
-  return typeof decision === "string" ? decision : tagsOf(decision.meta);
+  if (decision.kind === "applied") return tagsOf(decision.meta);
+  return decision.kind === "refused" ? decision.reason : decision.kind;
 }
 
 test.each<[keyof typeof STATES, keyof typeof CHANGES, bigint, bigint | null, boolean, unknown]>([
@@ -112,10 +113,10 @@ test.each<[keyof typeof STATES, bigint, bigint, bigint, unknown]>([
   ["old", 30n, 50n, 10n, ["more"]],
   ["none", 30n, 50n, 0n, ["more"]],
   ["old", 10n, 50n, 10n, "already-applied"],
-  ["old", 9n, 50n, 10n, "refused"],
-  ["old", 30n, 60n, 10n, "refused"],
-  ["old", 30n, 50n, 51n, "refused"],
-  ["doubt", 30n, 50n, 20n, "refused"],
+  ["old", 9n, 50n, 10n, "blocked"],
+  ["old", 30n, 60n, 10n, "blocked"],
+  ["old", 30n, 50n, 51n, "blocked"],
+  ["doubt", 30n, 50n, 20n, "blocked"],
   ["bad", 30n, 50n, 0n, ["more"]],
 ])(
   "ROLLFORWARD under the fence 50n over %p with %p, fenced at %p and the last commit at %p",
