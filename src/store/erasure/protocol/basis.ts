@@ -12,7 +12,7 @@ import { callDrives } from "../set/write-to-drives.ts";
 import { lastChange } from "./doubts.ts";
 import { versionName } from "./merge-versions.ts";
 
-/** A u32 that does not depend on the order of the versions; 0 = there are none. Never UNKNOWN_BASIS. */
+/** Returns a u32 fingerprint of the versions, in any order. It is 0 for no versions, and never UNKNOWN_BASIS. */
 export function basisOf(headers: readonly XlHeader[]): number {
   if (headers.length === 0) return 0;
   const names = headers.map((header) => `${versionName(header)} ${header.signature}`);
@@ -20,12 +20,17 @@ export function basisOf(headers: readonly XlHeader[]): number {
 }
 
 /**
- * Whether an operation may be rolled forward although a change in another pool may have fenced `set` without seeing it.
- * "intact": the other pools are as its writer read them, and `fence` stops the changes that are in flight there.
- * "unknown": too few of their drives can tell now. `acceptors`: the states of the drives that have it in doubt.
+ * Fences the other pools, and checks whether they are still as the operation's writer read them. `acceptors` are the
+ * states of the drives that have the operation in doubt. Returns:
+ * - "intact": the pools are unchanged, and `fence` stops the changes that are in flight there.
+ * - "broken": a pool has changed, or its state can no longer be compared with the basis.
+ * - "unknown": too few drives of a pool can tell at present.
  *
- * Comparing stamps is not enough. A resolver may since have rolled an older change forward in another pool, without
- * seeing this one, and drives forget the stamps of removals.
+ * Compare versions, not only stamps. Race:
+ * 1. The writer reads pool 2, and its operation stays in doubt on a few drives of pool 1.
+ * 2. A resolver rolls an older change forward in pool 2. Or a removal commits there, and the drives forget its stamp.
+ * 3. This resolver finds no higher stamp in pool 2.
+ * Without the fingerprint, the operation would commit although its condition no longer holds.
  */
 export async function checkBasis(
   set: ErasureSet,

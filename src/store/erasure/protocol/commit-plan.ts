@@ -4,12 +4,12 @@ import type { Quorums } from "../set/quorum.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
 
-/** The change for each drive, by position. Null: the drive failed during staging and cannot accept it. */
+/** The change for each drive, by position. The entry is null if the drive failed while the shards were staged. */
 export type Changes = readonly (Change | null)[];
 
 export interface CommitPlan {
   readonly key: ObjectPath;
-  /** The kind of the change and its numbers, from `quorumsOf`. */
+  /** The kind of the change and its quorums, from `quorumsOf`. */
   readonly quorums: Quorums;
   changesAt(stamp: Stamp): Changes;
 
@@ -28,15 +28,15 @@ export interface CommitPlan {
   readonly wantsAll?: boolean;
 
   /**
-   * Called after a rollback with the drives that did not accept the change. `mayPass`: they have not failed, and may
-   * accept the next attempt. Returns true to plan the change again without them.
+   * Called after a rollback with the drives that did not accept the change. `mayPass` means that these drives have not
+   * failed, and may accept the next attempt. Return true to plan the change again without these drives.
    */
   readonly giveUpOn?: (positions: readonly number[], mayPass: boolean) => boolean;
-  /** Called if the change was committed after its first round, with the drives that missed that, and its start. */
+  /** Called if the change was committed under a fence, with the drives that missed COMMIT and when it was sent. */
   readonly missedBy?: ((positions: readonly number[], sentMs: number) => void) | undefined;
   /**
-   * Called if every drive accepted the first attempt, so that nothing reads the changes' memory any more. After any
-   * other outcome a hung drive, or a connection that has not sent it yet, still may.
+   * Called if every drive accepted the first attempt, so that the caller can reuse the changes' buffers. After any
+   * other outcome, a hung drive or a slow connection may still read the buffers.
    */
   readonly takenByAll?: (() => void) | undefined;
 }
@@ -46,7 +46,7 @@ export function isRemoval({ quorums }: CommitPlan): boolean {
   return quorums.kind === "removal";
 }
 
-/** The ids of the versions that the changes remove, if they do. */
+/** Returns the ids of the versions that the changes remove. The list is empty for puts and patches. */
 export function removedIn(changes: Changes): readonly string[] {
   const change = changes.find((found) => found !== null);
   if (change?.kind === "delete-versions") return change.versionIds;

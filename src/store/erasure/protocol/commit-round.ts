@@ -56,8 +56,10 @@ export interface LateListener {
   onResponded(position: number, response: RoundResponse): void;
 }
 
+/** The response that is recorded for a drive which the writer has left out. */
 export const NOT_SENT = good(null);
 
+/** Collects the responses to one COMMIT. Call `send` or `onResponded` once for each position, then await `over`. */
 export class CommitRound implements GraceWaiter, Watched {
   ticks = 0;
   /**
@@ -104,7 +106,7 @@ export class CommitRound implements GraceWaiter, Watched {
     );
   }
 
-  /** A drive reports failure as a value, so a rejection is a bug. The commit may have been accepted. */
+  /** Fails the round, because drives return errors as values and a rejection is a bug. The vote is unknown. */
   private broken(position: number, error: unknown): void {
     this.reject(error);
     this.onResponded(position, bad(new DriveError("Io", `a commit was aborted: ${String(error)}`)));
@@ -220,6 +222,7 @@ export class CommitRound implements GraceWaiter, Watched {
     else this.stopWaiting = clock.after(HEARTBEAT_POLL_MS, () => this.waitWhileResponsive(ms - HEARTBEAT_POLL_MS));
   }
 
+  /** Ends the round, after one more wait if a remaining drive is known to lag behind. */
   endGracePeriod(): void {
     if (this.isOver) return;
 
@@ -256,7 +259,7 @@ export abstract class LateResponses implements Unfinished {
   private readonly waiting: Promise<unknown>[] = [];
   private whenFinished: PromiseWithResolvers<void> | null = null;
 
-  /** `bytes`: the approximate memory retained for each late drive. */
+  /** Creates the tracker. `bytes` is the approximate memory that is retained for each late drive. */
   constructor(
     readonly bucket: string,
     private readonly bytes: number,

@@ -1,11 +1,55 @@
 /**
- * Commits one change of a key on one set (docs/internals/protocol.md, W1 to W4). It sends COMMIT to all drives
- * (send-commit.ts) and returns when the fast quorum has accepted. Settling continues in the background, and a hint is
- * recorded for each drive that missed the change.
+ * The commit protocol makes a change of one key atomic across the drives of an erasure set. This file is the writer's
+ * main loop. docs/internals/protocol.md has a worked example, and defines the steps that comments cite (W1, D3, ...).
  *
- * If the quorum is not reached, the change is rolled back, or completed under a fence (write-outcome.ts). It is retried
- * only if the first attempt can never take effect. Most callers hold the key's lock to avoid conflicts, but the drives'
- * rules guarantee correctness without it.
+ * THE PROBLEM
+ *
+ * Each drive has its own shard and its own xl.meta, and an object is readable only while k drives have matching shards.
+ * Suppose that drives simply overwrote their files. A writer that crashed after 8 of the 16 drives of a 12+4 set would
+ * then destroy the old version without completing the new version. There is no leader that could repair this, and a
+ * lock cannot stop the delayed messages of a node that has lost the lock.
+ *
+ * So a drive applies a change at once, but also keeps its previous state. The change is then "in doubt" on that drive,
+ * and the drive accepts no other change of the key until it receives SETTLE or ROLLBACK. Each attempt has a unique
+ * stamp, and a drive accepts stamps only in ascending order.
+ *
+ * THE COMMON PATH
+ *
+ * The caller stages the shards, and describes the change in a CommitPlan. Then `commitChange`:
+ *
+ * 1. takes a stamp above every stamp that the caller has seen;
+ * 2. sends COMMIT to all drives. If the change depends on a read, each drive also gets the state that it showed, as a
+ *    precondition (send-commit.ts);
+ * 3. waits until the fast quorum F has made the change durable (commit-round.ts). This is the commit point;
+ * 4. records a hint for each drive that missed the change, sends SETTLE, and returns (settle-write.ts).
+ *
+ * The client waits for only one round of COMMIT, because nobody waits for SETTLE. If SETTLE is lost, a reader that
+ * finds the change on F drives reaches the same verdict as the writer did (tally.ts).
+ *
+ * THE RARE PATH
+ *
+ * If so many drives refuse that F is out of reach, the writer rolls the change back. A drive that does not respond is
+ * harder, because that drive may have accepted the change, or may accept it later. The writer then fences the drives:
+ * each drive promises to refuse older stamps, and reports its state. Under the fence, the change is either rolled back,
+ * or rolled forward to the write quorum W and precommitted (resolve-doubt.ts). If the writer has died, any node that
+ * meets the change does the same. This is Fast Paxos: COMMIT is the fast round, FENCE is the prepare phase, and
+ * PRECOMMIT is the classic round.
+ *
+ * An attempt therefore has one of three outcomes (write-outcome.ts):
+ *
+ * - "committed": the client gets a success.
+ * - "aborted": the attempt can never take effect, so the writer may retry with a higher stamp (next-step.ts).
+ * - "unknown": the client gets 503. The writer must not retry, or the change could take effect twice.
+ *
+ * BEFORE YOU CHANGE ANYTHING
+ *
+ * - Locks only avoid wasted work. Safety comes from the drives' rules in storage/commit/commit-rules.ts, and from the
+ *   overlap of the quorums in set/quorum.ts.
+ * - Absence is weak evidence. Drives forget settled stamps, a removal leaves no tombstone, and a replaced drive starts
+ *   empty. Most special cases in doubts.ts follow from these three facts.
+ * - Responses expire, because the drive may have been replaced since it responded (evidence-age.ts).
+ * - Change a rule in test/protocol/spec first. The mutants in test/sim/mutants remove the guards one at a time, and
+ *   match the source text of this folder.
  */
 import { assert } from "#base/core/assert.ts";
 import { good } from "#base/core/fan-out.ts";
@@ -41,8 +85,12 @@ import { WriteConflict } from "./write-on-read.ts";
 import { outcomeOf, prefersPrecommit, type WriteOutcome } from "./write-outcome.ts";
 
 /**
- * Returns the stamp of the committed change. Throws QuorumError: "OutcomeUnknown" if the change may yet become visible;
- * "WriteQuorum" or "StorageFull" if it was rolled back, as Superseded if it must be planned again.
+ * Commits one change of a key on one set, and returns the stamp of the change. Settling continues in `background`.
+ *
+ * Throws QuorumError with one of these codes:
+ * - "WriteQuorum" or "StorageFull": the change has no effect. If the error is a WriteConflict, the caller should read
+ *   the key again and make a new plan.
+ * - "OutcomeUnknown": the change may still take effect.
  */
 export async function commitChange(set: ErasureSet, plan: CommitPlan, background: BackgroundWork): Promise<Stamp> {
   const { key, reading } = plan;
@@ -80,12 +128,16 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
 // ---- before an attempt: the key must still be as it was read
 
 /**
- * W2: ensures that no removal that the read has not seen can still commit.
+ * W2: ensures that no removal that the read has missed can still commit. Half of the drives must have each version,
+ * must not be removing it, and must have promised as much as the drives without the version. Those drives have either
+ * reported such a removal or will refuse it. Race:
+ * 1. A removal reaches drive 1, which lacks the version. The drive counts for the removal, and keeps only a promise.
+ * 2. This writer reads the version from other drives, which the removal has not reached yet.
+ * 3. Drive 1 accepts this write too.
+ * Without this check, drive 1 could complete both quorums, and a write would commit on a removed version.
  *
- * A removal leaves only a promise on a drive that lacks the version. Such a drive could count for the removal and then
- * for a write that depends on the version. So half of the drives must have the version and an equally high promise:
- * they have either reported that removal or will refuse it. Otherwise the drives are fenced and the key must be reread.
- * A drive that has accepted the removal is not one of that half, although the reading has rolled the removal back.
+ * If the check fails, this function fences the drives and throws WriteConflict, so that the key is read again. It
+ * throws a plain QuorumError if the fence reaches too few drives.
  */
 async function requirePromisesCover(set: ErasureSet, reading: KeyReading, floor: Stamp): Promise<void> {
   const { key, states, merged } = reading;
@@ -123,8 +175,11 @@ async function requirePromisesCover(set: ErasureSet, reading: KeyReading, floor:
 }
 
 /**
- * W2. A drive is read without the version, counts for its removal, and is replaced. Its successor has lost the promise,
- * and meets the old condition. So this throws Superseded if the drives differed, and the reading is old.
+ * W2: throws WriteConflict if the drives differed and the reading is older than EVIDENCE_MS. Race:
+ * 1. This writer reads drive 1, which lacks the version.
+ * 2. Drive 1 counts for the version's removal, and raises its promise.
+ * 3. Drive 1 is replaced. The new drive has lost the promise, so it meets the precondition from step 1.
+ * Without this check, a write that depends on the version could commit after the removal.
  */
 function requireRecent(set: ErasureSet, { key, merged, sentMs }: KeyReading): void {
   if (sentMs === undefined || merged.differing.length === 0 || !isOutdated(set, sentMs)) return;
@@ -134,7 +189,7 @@ function requireRecent(set: ErasureSet, { key, merged, sentMs }: KeyReading): vo
   );
 }
 
-/** Fences the other pools at the stamp of the change. Throws Superseded if one of them is no longer as it was read. */
+/** Fences the other pools at the change's stamp. Throws WriteConflict if a pool has changed since the read. */
 async function requireUnchanged(
   set: ErasureSet,
   { key, elsewhere: pools = [] }: CommitPlan,
@@ -146,12 +201,19 @@ async function requireUnchanged(
   const sentMs = set.clock.elapsedMs();
   const outcomes = await Promise.all(pools.map((pool) => fenceOtherPool(pool, stamp, background)));
 
-  // A later change in another pool fences this set. One of its drives is replaced, forgets that, and would accept.
+  // Do not rely on fences older than EVIDENCE_MS. Race:
+  // 1. This writer fences the other pools, and stalls.
+  // 2. A later change in another pool fences this set, and commits.
+  // 3. A drive of this set is replaced, which erases that fence from the drive.
+  // Without this check, both changes could commit although neither has seen the other.
   if (!outcomes.includes("must-reread") && !isOutdated(set, sentMs)) return;
   throw new WriteConflict(key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
 }
 
-/** While a pool has the key's mark, readers and writers ignore all others. Throws Superseded after removing it. */
+/**
+ * Removes the key's mark from another pool, because readers ignore all pools but the marked pool. Throws WriteConflict
+ * if there was a mark, so that the key is read again.
+ */
 async function requireUnmarked(pool: PoolReading, background: BackgroundWork): Promise<void> {
   const plan = unmarkPlan(pool);
   if (plan === null) return;
@@ -168,7 +230,7 @@ async function requireUnmarked(pool: PoolReading, background: BackgroundWork): P
 
 // ---- after an attempt that missed its fast quorum
 
-/** Decides a write that missed its fast quorum, as far as the drives allow. A committed one is being settled. */
+/** Decides a write that missed its fast quorum, as far as the drives allow. Starts to settle a committed write. */
 async function finishOrRollBack(
   set: ErasureSet,
   { proposal, votes, verdict, replacedDamaged }: FailedRound,
@@ -182,8 +244,11 @@ async function finishOrRollBack(
   const holders = set.size - missedIn(votes).length;
   if (verdict === "no-quorum" && !prefersPrecommit(plan, votes, holders)) {
     const isAborted = await rollBack(set, key, stamp, votes);
-    // A drive accepts, and this process is frozen. A resolver counts that drive and commits. The drive is replaced, and
-    // its empty successor confirms the rollback. So a late confirmation proves nothing.
+    // Do not trust a rollback that ends more than EVIDENCE_MS after the COMMIT. Race:
+    // 1. Drive 1 accepts the write, and this process stalls.
+    // 2. A resolver counts drive 1, and commits the write.
+    // 3. Drive 1 is replaced, and the empty new drive confirms the rollback.
+    // Without this check, the writer would retry a committed write, which would take effect twice.
     if (isAborted && !isOutdated(set, proposal.sentMs)) return "aborted";
   }
 
@@ -197,8 +262,8 @@ async function finishOrRollBack(
 }
 
 /**
- * W4: rolls the change back. True if no drive has it any more, and no resolver has seen it under a fence: each drive
- * refused it, failed before changing anything, or confirmed the rollback.
+ * W4: rolls the change back. Returns true if each drive refused the change, failed before changing anything, or
+ * confirmed the rollback. Then no drive has the change, and no resolver has seen it under a fence.
  */
 async function rollBack(
   set: ErasureSet,
@@ -275,6 +340,7 @@ function missedIn(votes: readonly CommitVote[]): readonly number[] {
   return [...votes.keys()].filter((position) => votes[position] !== "accepted");
 }
 
+/** Returns the error that ends the write. If the outcome is unknown, also reports the key for healing. */
 function errorFor(set: ErasureSet, step: NextStep, failed: FailedRound, writeOutcome: WriteOutcome): QuorumError {
   const { key } = failed.proposal.plan;
   const error = failureOf(set, failed, writeOutcome);

@@ -30,6 +30,7 @@ const TIMEOUT_MS = 100;
 const PAUSE_MS_MAX = 64;
 const BACK_OFF_MS_MAX = 1_024;
 
+/** The retry state of one request on one key. A caller of `queue` must call `leave` when the request ends. */
 export class Contention {
   private tries = 0;
   private lock: Disposable | null = null;
@@ -49,11 +50,12 @@ export class Contention {
     if (contended?.wantsLock(name) === true) this.lock = await contended.lock(name);
   }
 
+  /** Releases the cluster lock, if `queue` acquired it. */
   leave(): void {
     this.lock?.[Symbol.dispose]();
   }
 
-  /** Whether to retry. Backs off first, so that others can finish. */
+  /** Backs off so that other writers can finish, and returns true. Returns false once CONTENTION_MS have passed. */
   async mayTryAgain(): Promise<boolean> {
     this.tries++;
     if (this.isOver) return false;
@@ -66,14 +68,15 @@ export class Contention {
     return this.set.clock.elapsedMs() - this.sinceMs > CONTENTION_MS;
   }
 
+  /** Sleeps for a random time, whose upper bound doubles with each retry up to `limitMs`. */
   async pause(limitMs = PAUSE_MS_MAX): Promise<void> {
     const { clock, rng } = this.set.resources;
     await clock.sleep(rng.next() * Math.min(2 ** this.tries, limitMs));
   }
 
   /**
-   * Waits until no earlier write of the key is in doubt. Another node's write may still be in flight, so it gets some
-   * time before it is resolved here. False: it cannot be resolved now.
+   * Waits until an earlier in-doubt write no longer blocks the key. Another node's write may still be in flight, so
+   * that write gets some time before this node resolves it. Returns false if the write cannot be resolved at present.
    */
   async clear(background: BackgroundWork): Promise<boolean> {
     const { clock, stamps } = this.set.resources;

@@ -36,8 +36,10 @@ interface Changed {
 }
 
 /**
- * The difference between a holder's two xl.meta. A record of the change's kind could not replace it: evidence and
- * roll-forward need the versions themselves, and a heal has no kind other than what it changed on its drive.
+ * Derives what an in-doubt operation has changed, by comparing a holder's new xl.meta with the previous xl.meta.
+ *
+ * Storing only the kind of the change would not suffice, because evidence and roll-forward need the versions
+ * themselves. Also, a heal makes a different change on each drive.
  */
 export function changeOf(doubt: KeyState): Changed {
   const before = new Map(versionsOf(doubt.prev?.meta ?? null).map(({ header }) => [versionName(header), header]));
@@ -48,15 +50,20 @@ export function changeOf(doubt: KeyState): Changed {
   return { put, added, removed: put.length > 0 ? [] : removedBy(doubt) };
 }
 
-/** W of the operation, as `quorumsOf` gave it to its writer. */
+/** Returns the write quorum W of an in-doubt operation, which is the W that `quorumsOf` gave to the writer. */
 export function doubtQuorum(doubt: KeyState, drives: number, defaultData: number): number {
   const quorums = changeOf(doubt).added.map((header) => versionWriteQuorum(header, drives, defaultData));
   return quorums.length === 0 ? spareMajorityOf(drives) : Math.max(majorityOf(drives), ...quorums);
 }
 
 /**
- * Drives that must hold the operation in doubt so that it can be rolled forward on others. A version without shards
- * needs half: fewer drives may have missed both its SETTLE and its removal, and would bring it back (ADR 0057).
+ * S3: returns how many drives must hold an in-doubt operation before it can be rolled forward on other drives.
+ *
+ * Require half of the drives for a version without shards, although one copy has all its content (ADR 0057). Race:
+ * 1. A delete marker commits, and a few drives miss the SETTLE.
+ * 2. The marker is removed without those drives.
+ * 3. A resolver finds the marker in doubt on those drives.
+ * Without this minimum, the resolver would bring the removed marker back.
  */
 export function doubtCopies(doubt: KeyState, drives: number, defaultData: number): number {
   const { put, added } = changeOf(doubt);
@@ -73,7 +80,7 @@ function needsShards(version: XlVersion): boolean {
   return body.type !== VERSION_TYPE.deleteMarker && body.sizeBytes > 0 && hasLocalData(version.header, body);
 }
 
-/** The ids of all versions that the operation dropped, also if it is a heal that put others. */
+/** Returns the ids of all versions that the operation dropped, even if it is a heal that also added versions. */
 export function removedBy({ meta, prev }: KeyState): readonly string[] {
   const left = new Set(versionIdsOf(meta));
   return versionIdsOf(prev?.meta ?? null).filter((versionId) => !left.has(versionId));
@@ -84,6 +91,7 @@ export function writeStampsBefore({ prev }: KeyState): ReadonlyMap<string, Stamp
   return new Map(versionsOf(prev?.meta ?? null).map(({ header }) => [header.versionId, header.writeStamp]));
 }
 
+/** Returns the version ids in an xl.meta. The list is empty if the file is absent or unreadable. */
 export function versionIdsOf(meta: Uint8Array | null): readonly string[] {
   return versionsOf(meta).map(({ header }) => header.versionId);
 }
@@ -98,12 +106,12 @@ function versionsOf(meta: Uint8Array | null): readonly XlVersion[] {
 /**
  * What a drive's state proves about an operation.
  *
- * - "settled": it is committed.
- * - "replaced": later changes have made it moot, whether it was committed or not.
- * - "taken": the drive has it in doubt.
- * - "absent": it is a removal, and the drive lacks the version. That counts only under a fence.
- * - "not": none of these.
- * - "inconclusive": the drive is incomplete or cannot read its xl.meta, so what it lacks proves nothing.
+ * - "settled": the operation is committed.
+ * - "superseded": later writes have overwritten the operation, so it no longer matters whether it was committed.
+ * - "taken": the drive has the operation in doubt.
+ * - "absent": the operation is a removal, and the drive lacks the version. This evidence counts only under a fence.
+ * - "against": the drive does not have the operation.
+ * - "inconclusive": the drive is rebuilding or cannot read its xl.meta, so what the drive lacks proves nothing.
  */
 export type Evidence = "settled" | "superseded" | "taken" | "absent" | "against" | "inconclusive";
 
@@ -118,19 +126,26 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   const changed = changeOf(doubt);
   if (showsResult(own, changed, stamp)) return "settled";
 
-  // E2. A write is refused, and a later one then puts the same version id. The drive looks just as if the first had
-  // committed. Counting it as settled would make its writer report success.
+  // E2: do not count a later write of the same version as a SETTLE. Race:
+  // 1. This drive refuses write A.
+  // 2. Write B puts the same version id. The drive now looks just as if A had committed before B.
+  // Without this distinction, A's writer could report success for a write whose condition failed.
   const { put, removed } = changed;
   const isOutlived = (version: XlVersion): boolean => own.some((held) => isOrFollows(held, version, stamp));
   if (put.length > 0 && put.every(isOutlived)) return "superseded";
 
   if (state.isRebuilding === true) return "inconclusive"; // E4
-  // A drive settles a put, forgets its stamp, and misreads the file. Or it misreads a version that is being removed.
+  // Do not treat an unreadable xl.meta as empty. Race:
+  // 1. This drive settles a put and forgets its stamp, or the drive keeps a version whose removal is in doubt.
+  // 2. The drive fails to read the xl.meta.
+  // Without this check, the drive would vote against a committed put, or for a removal that it never accepted.
   if (!isReadable(settledOf(state))) return "inconclusive";
 
   if (isAgainstRemoval(own, removed, stamp)) return "against";
-  // E3. A drive accepts a removal and is replaced. Its successor is rebuilt without the version, and has a low promise.
-  // So a low promise does not show that the removal never got here.
+  // E3: a drive without the version counts for the removal, however low its promise is. Race:
+  // 1. This drive accepts a removal, which is acknowledged.
+  // 2. The drive is replaced. The new drive is rebuilt without the version, and has a low promise.
+  // If the low promise counted against the removal, a resolver could roll back an acknowledged removal.
   return removed.length > 0 ? "absent" : "against";
 }
 
@@ -141,8 +156,9 @@ function showsResult(own: readonly XlVersion[], { put, added }: Changed, stamp: 
     added.includes(header) && own.some((held) => versionName(held.header) === versionName(header));
   if (put.length > 0 && put.every((version) => hasCopy(version) || hasAdded(version))) return true;
 
-  // Of a patch of several versions, some may have been removed since. One that still has the patch's stamp proves the
-  // whole patch. One that was changed later does not: that change may be the reason why the patch was refused.
+  // A patch can cover several versions, some of which may have been removed since. A version that still has the patch's
+  // stamp proves the whole patch. A version that was changed later proves nothing, because that change may be the
+  // reason why the patch was refused.
   return put.some((version) => changedAt(version) === stamp && hasCopy(version));
 }
 
@@ -159,8 +175,12 @@ export function hasRival(state: KeyState, doubt: KeyState): boolean {
 }
 
 /**
- * True if `held` has a version that the removal `stamp` names. Later writes of some of its ids do not count: they may
- * follow an acknowledged removal, whose rollback would bring back the other versions.
+ * True if `held` has a version that the removal `stamp` names.
+ *
+ * Ignore later writes of only some of the ids. Race:
+ * 1. A removal of versions A and B is acknowledged, and stays in doubt on some drives.
+ * 2. A later write puts A's id again on this drive.
+ * If this drive counted against the removal, the rollback would bring B back.
  */
 function isAgainstRemoval(held: readonly XlVersion[], removed: readonly string[], stamp: Stamp): boolean {
   const ids = new Set(removed);
@@ -171,7 +191,7 @@ function isAgainstRemoval(held: readonly XlVersion[], removed: readonly string[]
   return hasEveryId || named.some(({ writeStamp }) => writeStamp <= stamp);
 }
 
-/** False if the drive cannot read its xl.meta, or lacks a version that the operation patches or removes. */
+/** True if the drive can read its xl.meta, and has every version that the operation patches or removes. */
 export function canApply({ meta }: Pick<KeyState, "meta">, doubt: KeyState): boolean {
   const { put, added, removed } = changeOf(doubt);
   if (added.length > 0) return isReadable(meta);
@@ -206,7 +226,7 @@ export function mayRollForward(state: KeyState, holder: KeyState): boolean {
   return isAlike || lastChange(state) <= lastChange(prev);
 }
 
-/** Equal for files with the same versions and the same metadata; "" = there are no versions. */
+/** Returns a text that is equal for files with the same versions and metadata, and empty for no versions. */
 function describe(meta: Uint8Array | null): string {
   return versionsOf(meta)
     .map(({ header }) => `${versionName(header)} ${header.signature}`)
@@ -214,9 +234,13 @@ function describe(meta: Uint8Array | null): string {
 }
 
 /**
- * True if the drive has every version that `holder` had before its in-doubt operation, and none that was changed later.
- * Another change can commit without fewer than half of the drives, and the stamps that `mayRollForward` compares may
- * hide it: this drive may have forgotten its stamp, and the holder may have a later one from a heal.
+ * S4: true if the drive has every version that the holder had before its operation, and none that was changed later.
+ *
+ * With fewer than half of the drives as holders, compare versions as well as stamps. Race:
+ * 1. Another change commits without any of the holders.
+ * 2. This drive forgets that change's stamp, or a heal gives a holder a later stamp.
+ * 3. `mayRollForward` therefore finds nothing newer on this drive.
+ * Without this check, the operation would be rolled forward over a committed change that its writer never saw.
  */
 export function isAsBefore({ meta }: KeyState, { prev }: KeyState): boolean {
   const before = prev?.meta ?? null;
@@ -225,7 +249,7 @@ export function isAsBefore({ meta }: KeyState, { prev }: KeyState): boolean {
   return hasAll && lastChange({ stamp: 0n, meta }) <= lastChange({ stamp: 0n, meta: before });
 }
 
-/** A drive that has forgotten the stamp of a change of metadata still has it in the version. */
+/** Returns the stamp of the key's latest change. A version keeps the stamp of a patch that the drive has forgotten. */
 export function lastChange({ stamp, meta }: Pick<KeyState, "stamp" | "meta">): Stamp {
   return versionsOf(meta).reduce((most, version) => later(most, changedAt(version)), stamp);
 }
@@ -268,17 +292,21 @@ function isOrFollows(held: XlVersion, version: XlVersion, stamp: Stamp): boolean
 
 // ---- the reader's verdict
 
+/** The reader's verdict: either the stamps to disregard, or the stamp of an operation that needs a resolver. */
 export type DoubtVerdict =
   | { readonly kind: "clear"; readonly rollBack: ReadonlySet<Stamp> }
   | { readonly kind: "unknown"; readonly stamp: Stamp };
 
 /**
- * R1: decides, newest first, which in-doubt operations count. One that has its fast quorum, or that a drive has
- * settled, counts. One that is short or replaced is disregarded, and the state before it is evaluated next. If drives
- * that did not respond could complete either quorum, the verdict is "unknown". `quorumOf`: W of the operation.
+ * R1: decides, newest first, which in-doubt operations a reader counts. `states` is by position, and is undefined for a
+ * drive that did not respond. `quorumOf` returns an operation's W.
  *
- * A drive that lacks a version may still accept another node's write that depends on it, so it counts for a removal
- * only under a resolver's fence.
+ * An operation counts if it has its fast quorum, or if a drive has settled it. An operation that has no quorum or is
+ * superseded is disregarded, and the previous state is evaluated next. If unresponsive drives could complete either
+ * quorum, the verdict is "unknown".
+ *
+ * A drive that lacks a version may still accept another node's write that depends on the version. So such a drive
+ * counts for a removal only under a resolver's fence, and not here.
  */
 export function evaluateDoubts(
   states: readonly (KeyState | undefined)[],

@@ -49,6 +49,7 @@ export interface Losses {
 }
 const NO_LOSSES: Losses = { replaced: 0, files: [] };
 
+/** A committed version, and the positions of the drives that have it. */
 export interface MergedVersion {
   readonly header: XlHeader;
   /** Drives that hold this version with this signature. */
@@ -57,6 +58,7 @@ export interface MergedVersion {
   readonly copies: readonly number[];
 }
 
+/** The versions of a key, according to all drives that responded. */
 export interface Merged {
   /** Newest first, free versions included. */
   readonly versions: readonly MergedVersion[];
@@ -72,13 +74,15 @@ export interface Merged {
 }
 
 /**
- * The versions that a read quorum holds. No committed removal can have missed that many drives, so such a version
- * exists even if fewer than k drives have it: it is listed, and reading its data fails. Entries with the same id, type
- * and time count together even if their signatures differ, which happens when some drives missed a metadata change; the
- * last change wins.
+ * R2: returns the versions that a read quorum holds. `drives` is the size of the set, and `defaultData` stands for k
+ * where a header does not record k.
  *
- * A drive that is behind corroborates others but proves nothing alone. What it holds may never have been committed, and
- * what it lacks may have been, unless it is known not to have overwritten an unreadable `xl.meta`.
+ * No committed removal can have missed a read quorum. So such a version exists even if fewer than k drives have it: the
+ * version is listed, and reading its data fails. Copies with the same id, type and write stamp count together even if
+ * some drives missed a metadata change. The latest metadata wins.
+ *
+ * A drive that is behind corroborates other drives, but proves nothing alone. A version that the drive holds may never
+ * have been committed. A version that the drive lacks may be committed, unless the drive is known to be intact.
  */
 export function mergeVersions(
   views: readonly View[],
@@ -91,7 +95,8 @@ export function mergeVersions(
     ({ header }) => versionName(header),
   );
   const unresponsive = drives - views.length;
-  // No further response could then vouch for drives that are behind, and a rebuild would end without their version.
+  // If only replaced drives are missing, no further response can corroborate the drives that are behind. Distrusting
+  // those drives would let the rebuild end without their version.
   const isOnlyReplacedMissing = replaced > 0 && unresponsive === replaced;
 
   const accepted = new Map<string, MergedVersion>();
@@ -137,7 +142,10 @@ function votesByName(views: readonly View[]): ReadonlyMap<string, readonly Vote[
   for (const { meta, drive, removed, isBehind = false } of views) {
     for (const version of meta?.versions ?? []) {
       const { header } = version;
-      // Drive 1 misses a removal, and drive 4 is then exchanged for an old copy. Together they would be a read quorum.
+      // R4: a drive does not vote for a version whose removal the drive is known to have missed. Race:
+      // 1. Drive 1 of four misses a removal.
+      // 2. Drive 4 is restored from a snapshot that still has the version.
+      // Without this check, the two drives would form a read quorum, and the deleted version would reappear.
       if (isRemoved(header, removed)) continue;
 
       let known = byTime.get(header.modTime);
@@ -173,7 +181,7 @@ function isLeftByLoss(
   );
 }
 
-/** A version without shards would be readable from one copy, so a leftover of it must never be taken for lost. */
+/** True if the version has shards. Other versions are readable from one copy, so a leftover must not count as lost. */
 function hasShards(version: XlVersion): boolean {
   const body = decodedVersion(version);
   return body.type === VERSION_TYPE.object && body.sizeBytes > 0;

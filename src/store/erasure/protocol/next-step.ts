@@ -1,10 +1,11 @@
 /** nextStep: what a writer does after an attempt that did not commit (docs/internals/special-cases.md §1, §5). Pure. */
 import type { CommitRefusal } from "#store/storage/commit/commit-rules.ts";
 
+/** What the writer knows after an attempt that did not commit. */
 export interface FailedAttempt {
-  /** "gone": the attempt has no effect, and never will have one. */
+  /** Whether the attempt can still take effect. An aborted attempt never can. */
   readonly writeOutcome: "aborted" | "unknown";
-  /** Why drives refused it. */
+  /** Why drives refused the attempt. */
   readonly reasons: ReadonlySet<CommitRefusal>;
   /** The earlier write that drives had in doubt has since been resolved. */
   readonly isCleared: boolean;
@@ -15,11 +16,16 @@ export interface FailedAttempt {
 }
 
 /**
- * "retry": the same change with a higher stamp. "reread": read the key and decide again. "fail": return an error;
- * nothing has changed. "unknown": return an error; the change may still take effect.
+ * What the writer does next.
+ *
+ * - "retry": send the same change with a higher stamp.
+ * - "reread": read the key, and plan the change again.
+ * - "fail": return an error. Nothing has changed.
+ * - "unknown": return an error. The change may still take effect.
  */
 export type NextStep = "retry" | "reread" | "fail" | "unknown";
 
+/** Chooses the writer's next step. */
 export function nextStep({ writeOutcome, reasons, isCleared, hasUnreadDrive, hasNewPlan }: FailedAttempt): NextStep {
   if (writeOutcome === "unknown") return "unknown"; // a second attempt could make the write happen twice
   if (hasNewPlan || reasons.has("precondition-failed")) return "reread";

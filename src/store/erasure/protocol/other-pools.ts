@@ -1,7 +1,7 @@
 /**
- * A change is committed in one pool, and another request may change the key in another one. So the key is fenced in
- * the other pools first, at the stamp (logical timestamp) of the change (docs/internals/special-cases.md §6). Of two
- * such changes one finds the other, or is refused because of the other's fence.
+ * Orders changes of one key that go to different pools (docs/internals/special-cases.md §6). Before a writer commits in
+ * one pool, it fences the key in the other pools at the change's stamp. Of two concurrent changes, one therefore sees
+ * the other change, or is refused because of the other's fence.
  */
 import { QuorumError } from "#base/core/quorum-error.ts";
 import {
@@ -25,7 +25,7 @@ import type { KeyReading } from "./reconcile-key.ts";
 /** Maximum random backoff after a conflict, in ms. */
 const PAUSE_MS = 32;
 
-/** The state read from the pools other than that of `set`. Undefined: there is only one pool. */
+/** Returns the readings of all pools except that of `set`, or undefined if there is one pool or nothing was read. */
 export function otherPools(
   located: { readonly pools: readonly PoolReading[] } | null,
   set: ErasureSet,
@@ -40,8 +40,10 @@ export function headersIn(pools: readonly PoolReading[]): readonly XlHeader[] {
 }
 
 /**
- * Fences the key, so that no change below `stamp` can take effect in this pool any more. False: the key has changed
- * since it was read and must be reread. Throws QuorumError if too few drives respond.
+ * Fences the key, so that no change below `stamp` can take effect in this pool any more.
+ *
+ * Returns "must-reread", after a backoff, if the key has changed or the read missed a drive that the fence needs.
+ * Throws QuorumError ("WriteQuorum") if too few drives can confirm the key's state.
  */
 export async function fenceOtherPool(
   pool: PoolReading,
@@ -56,7 +58,7 @@ export async function fenceOtherPool(
   if (!hasChanged && (errors.size > 0 || !hasUnread(pool))) {
     const { explanation, detail } = reasonsOf([...errors]);
     const where = `too few drives of pool ${set.poolIndex + 1} can confirm the state of ${nameOf(key)}`;
-    // If enough drives have promised, too few of them have some version, and a heal mends that.
+    // If enough drives have promised, too few of them have some version. A heal fixes that.
     const lacksVersion = unchanged.size >= spareMajorityOf(set.size);
     throw new QuorumError("WriteQuorum", `${where}${explanation}`, { ...detail, lacksVersion });
   }
@@ -79,7 +81,7 @@ interface Fenced {
   hasChanged: boolean;
 }
 
-/** Ends as soon as the outcome is known, so that a drive that hangs delays no write to another pool. */
+/** Sends the fence. Returns as soon as the outcome is known, so that a hung drive delays no write to another pool. */
 function fence(pool: PoolReading, stamp: Stamp): Promise<Fenced> {
   const { set, reading } = pool;
   const fenced: Fenced = { unchanged: new Set(), errors: new Set(), hasChanged: false };
@@ -115,8 +117,11 @@ function isUnchanged(
   if (before === undefined || !promised || state.promised !== stamp) return false;
   if (state.stamp !== before.stamp || rolledBack.has(state.stamp)) return false;
 
-  // The removal of a mark is chosen, and a put goes to another pool. A machine is lost, and a resolver rolls the
-  // removal back, because that put has broken its basis. The mark would then hide the put.
+  // Do not count a drive on which a rollback could restore the key's mark. Race:
+  // 1. The removal of the mark is chosen, but is still in doubt.
+  // 2. A put commits in another pool, which breaks the removal's basis.
+  // 3. A machine is lost, and a resolver rolls the removal back because of the broken basis.
+  // Without this check, the restored mark would hide the acknowledged put.
   if (state.prev?.meta != null && mayHaveMark(state.prev.meta)) return false;
 
   // Drives forget the stamps of patches and removals, so an equal stamp does not prove an equal file.
@@ -126,8 +131,10 @@ function isUnchanged(
 }
 
 /**
- * Half of the drives would stop a writer, but not a resolver, which completes a change that the other half has. And a
- * drive that lacks a version counts for its removal, so it does not block one.
+ * True if the fenced drives stop every older change in this pool.
+ *
+ * Half of the drives would stop a writer, but not a resolver, which can complete a change that the other half has. Each
+ * version must also be on enough fenced drives, because a drive that lacks a version counts for its removal.
  */
 function isGuarded({ set, reading }: PoolReading, unchanged: ReadonlySet<number>): boolean {
   const needed = spareMajorityOf(set.size);

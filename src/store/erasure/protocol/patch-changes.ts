@@ -10,8 +10,13 @@ import type { MergedVersion } from "./merge-versions.ts";
 import type { KeyReading } from "./reconcile-key.ts";
 
 /**
- * A metadata change of `version`. It records its stamp, because it keeps the version's time. A drive that missed
- * earlier changes gets those too, since the stamp makes all of its metadata authoritative.
+ * Plans a metadata change, and returns a function that builds each drive's patch for a stamp. The patch records its
+ * stamp in the version, because the version's time does not change.
+ *
+ * Also send each drive the earlier changes that it has missed. Race:
+ * 1. Drive 1 misses a patch that sets a tag.
+ * 2. Drive 1 accepts a patch that sets a legal hold. The new stamp makes all of that drive's metadata authoritative.
+ * Without the earlier change, a reader could use drive 1's metadata, and the tag would be lost.
  */
 export function patchChanges(
   { versionId, metaUsr, metaSys }: VersionPatch,

@@ -18,11 +18,12 @@ export const MARK_KEY = "x-minio-internal-sherd-home";
 const MARK_BYTES = Buffer.from(MARK_KEY);
 const NO_MARK = -1;
 
+/** Encodes the value of a mark for this era. */
 export function markEntry(era: number): Uint8Array {
   return Buffer.from(String(era));
 }
 
-/** The era of the mark in this MetaSys; -1 = there is none. One that cannot be parsed is from era 0. */
+/** Returns the era of the mark in this MetaSys, or -1 if there is no mark. An invalid mark is from era 0. */
 export function eraIn(metaSys: ReadonlyMap<string, Uint8Array>): number {
   const entry = metaSys.get(MARK_KEY);
   if (entry === undefined) return NO_MARK;
@@ -31,7 +32,7 @@ export function eraIn(metaSys: ReadonlyMap<string, Uint8Array>): number {
   return Math.max(0, Number.parseInt(text, 10) || 0);
 }
 
-/** False if these bytes of an xl.meta or of a version certainly have no mark. It decodes nothing. */
+/** Searches an encoded xl.meta or version for a mark, without decoding it. Only the result false is certain. */
 export function mayHaveMark(bytes: Uint8Array): boolean {
   return Buffer.prototype.includes.call(bytes, MARK_BYTES);
 }
@@ -42,7 +43,7 @@ function eraOf(version: XlVersion | undefined): number {
   return body.type === VERSION_TYPE.legacy ? NO_MARK : eraIn(body.metaSys);
 }
 
-/** A committed version with a mark of this era or a later one. `except`: the id of a version that does not count. */
+/** Finds a committed version with a mark of this era or a later era, ignoring the version whose id is `except`. */
 export function markedVersion({ merged, metas }: KeyReading, era: number, except = ""): MergedVersion | undefined {
   return merged.versions.find(({ header, holders }, i) => {
     const meta = metas[holders[0] ?? -1];
@@ -57,7 +58,7 @@ export function holdsNothing({ reading: { merged } }: PoolReading): boolean {
   return merged.versions.length + merged.undecided.length === 0;
 }
 
-/** The commit that sets the mark of `version` to this entry, or removes it. */
+/** Plans the commit that sets the mark of `version` to `entry`, or that removes the mark if `entry` is null. */
 export function markPlan({ set, reading }: PoolReading, version: MergedVersion, entry: Uint8Array | null): CommitPlan {
   const patch = { kind: "patch", versionId: version.header.versionId, metaSys: new Map([[MARK_KEY, entry]]) } as const;
   const changesAt = patchChanges(patch, version, reading);
@@ -65,9 +66,11 @@ export function markPlan({ set, reading }: PoolReading, version: MergedVersion, 
 }
 
 /**
- * The commit that must precede any change of the key in another pool; null = this pool has no mark. Marks of all eras
- * are removed, because other nodes may not have learned of the current one. Throws QuorumError if a marked version is
- * undecided: it may turn out to be committed, and would then hide the other pool.
+ * Plans the removal of the key's mark, which must precede any change in another pool. Returns null if this pool has no
+ * mark. Marks of all eras are removed, because other nodes may not know the current era yet.
+ *
+ * Throws QuorumError ("WriteQuorum") if a marked version is undecided. That version may turn out to be committed, and
+ * would then hide the other pool.
  */
 export function unmarkPlan(pool: PoolReading): CommitPlan | null {
   const { key, merged, metas } = pool.reading;

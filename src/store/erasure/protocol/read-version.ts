@@ -1,7 +1,9 @@
 /**
- * Reads what a set holds of one key. It queries the first few drives, which hold the data shards; if they agree, that
- * suffices. Otherwise it queries all, and reconcile-key.ts decides. A hung drive is waited for only if the others are
- * inconclusive. Throws QuorumError without a quorum. Never writes.
+ * The reader's side of the commit protocol (docs/internals/protocol.md, R1 to R5). A reader first queries the drives
+ * that hold the data shards. If those drives agree, the read is complete. Otherwise the reader queries all drives, and
+ * reconcile-key.ts decides. The reader waits for a hung drive only if the other drives are inconclusive.
+ *
+ * Nothing in this file writes to a drive. If a read needs a resolver, when-decided.ts runs the resolver and retries.
  */
 import { QuorumError } from "#base/core/quorum-error.ts";
 import {
@@ -34,17 +36,23 @@ export interface PoolReading {
 export type ReadCall = (drive: Drive, key: ObjectPath) => KeyState | Promise<DriveOutcome<KeyState>>;
 const plainRead: ReadCall = (drive, key) => drive.local?.readNow(key) ?? drive.read(key);
 
-/** Reads a key. `all`: queries every drive. Writers need that, because they pass each drive's stamp as `prior`. */
+/**
+ * Reads the committed versions of a key. An absent key has no versions. Writers set `all` to query every drive, because
+ * they send each drive its own stamp as a precondition.
+ *
+ * Throws QuorumError ("ReadQuorum") if too few drives respond. The error is an InDoubt if a write must be resolved
+ * first, and an UnstableKey if the key changed during every attempt.
+ */
 export function readKey(set: ErasureSet, key: ObjectPath, all = false, how: ReadCall = plainRead): Promise<KeyReading> {
   return all ? readAll(set, key, how, responsesToWrite(set, key)) : readMinimalQuorum(set, key, how);
 }
 
-/** Reads a key from every drive that responds in time. */
+/** Reads a key from every drive that responds in time. Throws the same errors as `readKey`. */
 export function readKeyInTime(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
   return readAll(set, key, plainRead, 0);
 }
 
-/** A change that depends on a read, or its fence, is sent only to the drives that responded to that read. */
+/** Returns how many responses a writer's read waits for. The change, or its fence, goes only to those drives. */
 function responsesToWrite(set: ErasureSet, key: ObjectPath): number {
   const { size, standardParity: m } = set;
   const needed = Math.max(majorityOf(size), writeQuorum(size - m, m));
@@ -53,14 +61,12 @@ function responsesToWrite(set: ErasureSet, key: ObjectPath): number {
   return needsMoreToFence ? spareMajorityOf(size) : needed;
 }
 
-/** Reads a key from every drive, and waits for each however long it takes. */
+/** Reads a key from every drive, however slow. Throws the same errors as `readKey`. */
 export function readKeyWaitingForAll(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
   return readEach(set, key, reconcile);
 }
 
-/**
- * As `readKeyWaitingForAll`, but drives that differ are not reported, so that nothing is healed because of this read.
- */
+/** Reads a key like `readKeyWaitingForAll`, with the same errors, but reports no differing drives for healing. */
 export function readKeyUnreported(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
   return readEach(set, key, (_, __, seen) => reconcileKey(set, key, seen, distrusted(set, key, seen)).reading);
 }
@@ -78,10 +84,7 @@ async function readEach(set: ErasureSet, key: ObjectPath, by: typeof reconcile):
   return await stable(set, by(set, key, states), plainRead, by);
 }
 
-/**
- * The positions in query order. Null if one of the first `quorumSize` is being rebuilt or is behind, and so cannot
- * vote.
- */
+/** Returns the positions in query order, or null if one of the first `quorumSize` drives is rebuilding or behind. */
 export function votersOf(set: ErasureSet, key: ObjectPath, quorumSize: number): readonly number[] | null {
   const order = readOrder(set, key);
   return allCanVote(set, key, order, quorumSize) ? order : null;
@@ -124,8 +127,12 @@ async function readAll(set: ErasureSet, key: ObjectPath, how: ReadCall, needed: 
 }
 
 /**
- * A holder responds, is replaced, and is rebuilt without the change in doubt. A late COMMIT then makes another holder,
- * which responds too. F drives never had the change at once. So this throws UnstableKey if such a reading is old.
+ * Returns the reading, or throws UnstableKey if it has an in-doubt change and is older than EVIDENCE_MS. Race:
+ * 1. Drive 1 responds with a change in doubt.
+ * 2. Drive 1 is replaced, and is rebuilt without the change.
+ * 3. A delayed COMMIT reaches drive 2, which then responds with the change.
+ * Without this check, the reader could count F holders that never existed at the same time, and return a change that a
+ * resolver later rolls back.
  */
 function requireRecent(set: ErasureSet, sentMs: number, reading: KeyReading): KeyReading {
   const hasDoubt = reading.states.some((state) => state !== undefined && isInDoubt(state));
@@ -235,11 +242,17 @@ function stable(set: ErasureSet, reading: KeyReading, how: ReadCall, by = reconc
  */
 function mayBeChanging(set: ErasureSet, { merged, states, rolledBack }: KeyReading): boolean {
   if (merged.hasRemnants) return true;
-  // Drive 1 has missed an acknowledged write, and responds. A later write commits on the others. A resolver rolls back
-  // the last copy of the first one on drive 2, which responds then. Both show what was replaced before the read began.
+  // Read again if a drive may have returned to an older state. Race:
+  // 1. Drive 1, which has missed the acknowledged write A, responds.
+  // 2. Write B commits without drive 2, so a resolver rolls back the last copy of A on drive 2.
+  // 3. Drive 2 responds.
+  // Without a second read, both drives would agree on a state that A replaced before the read began.
   if (states.some(isRestored)) return true;
-  // Drive 1 responds with an acknowledged change in doubt. Its version is removed from drive 2, which responds then.
-  // So the change seems refused, and drive 1 seems to have what was replaced before the read began.
+  // Read again if a change was disregarded. Race:
+  // 1. Drive 1 responds with the acknowledged write A in doubt.
+  // 2. A's version is removed from drive 2.
+  // 3. Drive 2 responds, and seems to have refused A.
+  // Without a second read, the reader could return the state that A replaced before the read began.
   if (rolledBack.size > 0) return true;
 
   let newest = 0n;
@@ -252,8 +265,11 @@ function mayBeChanging(set: ErasureSet, { merged, states, rolledBack }: KeyReadi
 
   if (2 * shown < set.size) return true;
 
-  // Drive 1 responds. A removal misses drive 2, and a put then reaches drives 2 and 3, which respond. Drives 1 and 2
-  // show the removed version, beside the result of the put.
+  // Read again if a drive with the newest stamp differs from the result while another drive is older. Race:
+  // 1. Drive 1 responds with version A.
+  // 2. A is removed, and drive 2 misses the removal.
+  // 3. Version B is put on drives 2 and 3, which then respond.
+  // Without a second read, the result would have both A and B, which never existed together.
   const isAnyOlder = states.some((state) => state !== undefined && state.stamp < newest);
   if (isAnyOlder && merged.differing.some((position) => states[position]?.stamp === newest)) return true;
 
@@ -265,8 +281,8 @@ function isRestored(state: KeyState | undefined): boolean {
 }
 
 /**
- * A write that was settled between two responses may have reached drives that responded earlier. One that was taken and
- * rolled back between them leaves only a promise.
+ * True if two responses of one drive are equal. A SETTLE counts as a change, because the settled write may have reached
+ * drives that responded earlier. So does a promise, which is the only trace of a write that was rolled back.
  */
 function isUnchanged(one: KeyState | undefined, other: KeyState | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;
@@ -382,7 +398,11 @@ async function query(
   positions: readonly number[],
   { into, how }: { readonly into: (KeyState | undefined)[]; readonly how: ReadCall },
 ): Promise<readonly Slow[]> {
-  // An incomplete drive responds, its rebuild ends, and then the response arrives. So look before the request.
+  // Note which drives are rebuilding before sending the requests. Race:
+  // 1. A rebuilding drive responds that it lacks the key.
+  // 2. The rebuild ends.
+  // 3. The response arrives.
+  // Without this copy, the response would count as a complete drive's vote that the key is absent.
   const rebuilding = set.rebuilding.size === 0 ? NO_POSITIONS : new Set(set.rebuilding);
   const where = { into, rebuilding };
 
@@ -401,6 +421,7 @@ async function query(
   });
 }
 
+/** Records a drive's state. A rebuilding drive that lacks the key counts as if it had not responded. */
 function take(
   set: ErasureSet,
   { into, rebuilding }: { readonly into: (KeyState | undefined)[]; readonly rebuilding: ReadonlySet<number> },

@@ -20,6 +20,7 @@ export interface ReadState extends KeyState {
   readonly vanished?: string;
 }
 
+/** The result of reading one key from one set: each drive's response, and the versions that count. */
 export interface KeyReading {
   readonly key: ObjectPath;
   /** By position in the set; undefined = the drive did not respond. */
@@ -90,8 +91,8 @@ const NO_HEADERS: readonly XlHeader[] = [];
 const NO_POSITIONS: readonly number[] = [];
 
 /**
- * The verdict when at least `quorumSize` drives respond, nothing is in doubt or restored, and all responses are equal;
- * otherwise null. `quorumSize`: a quorum of drives, or the whole set.
+ * Returns the reading if at least `quorumSize` drives have responded, all responses are equal, and nothing is in doubt
+ * or restored. Otherwise returns null, and the caller needs `reconcileKey`. This is the common path of a read.
  */
 export function agreeing(
   set: SetShape,
@@ -150,8 +151,10 @@ export function sameVersions(a: XlMeta | null, b: XlMeta | null): boolean {
 }
 
 /**
- * Evaluates the responses of all drives; undefined = no response. `behind`: drives that missed a write of the key,
- * which can corroborate others but decide nothing alone. Throws QuorumError if too few drives respond.
+ * Decides which versions of a key count. `states` is by position, and is undefined for a drive that did not respond.
+ * `behind` has the drives that missed a write of the key, which can corroborate other drives but decide nothing alone.
+ *
+ * Throws InDoubt if a write needs a resolver, and a plain QuorumError ("ReadQuorum") if too few drives responded.
  */
 export function reconcileKey(
   set: SetShape,
@@ -204,7 +207,7 @@ export function reconcileKey(
 
   // The key is absent only if the drives without a valid response cannot hide a committed version.
   const fewestCopies = copiesMin(set, key);
-  // Nor may they hide a newer one: a replaced drive has lost its copy, whatever it has been given since.
+  // Nor may those drives hide a newer version. A rebuilding drive cannot rule that out, because it has lost its copy.
   const rebuilding = views.filter(({ isRebuilding }) => isRebuilding).length;
   const mayHideNewer = rebuilding > 0 && offline > replaced.length && valid - rebuilding < readQuorum(set.size);
   if (mayHideNewer || (merged.versions.length === 0 && corrupt + offline >= fewestCopies)) {

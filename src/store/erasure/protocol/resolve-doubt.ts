@@ -1,9 +1,16 @@
 /**
- * The resolver: decides operations that a crash, a lost drive or a failed write left in doubt (steps S1 to S7 of
- * docs/internals/protocol.md). Readers, healers and writers all use it. Every drive is fenced first. An operation that
- * has its fast quorum, or that one drive has settled, is settled on all. One that cannot have been chosen, or that has
- * been replaced, is rolled back. Any other is rolled forward and precommitted, or the key waits for a drive to return.
- * Callers hold the key's lock.
+ * The resolver decides operations that a crash, a lost drive or a failed write has left in doubt
+ * (docs/internals/protocol.md, S1 to S7). Readers, healers and writers all use it.
+ *
+ * The resolver first fences every drive, and then acts on the responses:
+ *
+ * - If the operation has its fast quorum, or one drive has settled it, the operation is settled everywhere.
+ * - If the operation has no quorum or is superseded, it is rolled back.
+ * - Otherwise the operation may have been acknowledged, so it is rolled forward, precommitted and settled. If too few
+ *   drives are available for that, the key waits for a drive to return.
+ *
+ * A failed drive causes no exception here: the result is "waiting" if the drive is needed. Callers hold the key's lock,
+ * except for the functions that take `locks`, and for `resolveAll`.
  */
 import { good } from "#base/core/fan-out.ts";
 import type { Locks } from "#base/core/locks.ts";
@@ -40,10 +47,11 @@ import { isOutdated } from "./evidence-age.ts";
 import { type Fenced, type Resolving, rollForwardDrives, stateAt } from "./roll-forward.ts";
 import { evaluateTally, type RoundVerdict, tallyOf } from "./tally.ts";
 
-/** "settled": the operation is committed. "restored": it has been rolled back. "waiting": it is still in doubt. */
+/** The result for one operation: it is committed ("settled"), undone ("rolled-back") or still in doubt ("waiting"). */
 type Decision = "settled" | "rolled-back" | "waiting";
-/** "forwarded": enough drives have the operation now, and another fence can decide it. */
+/** The result of one fence. "forwarded" means that enough drives now have the operation for a new fence to decide. */
 type Progress = Decision | "forwarded";
+/** The result for a key. "clear" means that nothing was in doubt. */
 export type DoubtResolution = Decision | "clear";
 type Decided = Omit<CommittedWrite, "key"> & { readonly kind: DoubtResolution };
 /** Whether an operation can reach W drives. `targets` can be empty if the holders alone suffice. */
@@ -56,7 +64,7 @@ export async function hasWriteInDoubt(set: ErasureSet, key: ObjectPath): Promise
   return found.some((response) => response.ok && response.value.length > 0);
 }
 
-/** Resolves every in-doubt operation on a key, newest first. */
+/** Resolves every in-doubt operation on a key, newest first, and returns the last decision. */
 export async function resolveDoubt(set: ErasureSet, key: ObjectPath, caller: Caller = {}): Promise<DoubtResolution> {
   let last: DoubtResolution = "clear";
   for (let round = 0; round < set.size; round++) {
@@ -100,7 +108,7 @@ export async function readStates(set: ErasureSet, key: ObjectPath): Promise<read
   return seen.flatMap((response) => (response.ok ? [response.value] : []));
 }
 
-/** D3: fences all drives above what `states` show. `about`: an operation whose past the drives are to tell. */
+/** D3: fences all drives above every stamp in `states`. Each drive also reports its past with the stamp `about`. */
 export async function fenceDrives(
   set: ErasureSet,
   key: ObjectPath,
@@ -116,7 +124,7 @@ export async function fenceDrives(
   return { key, fence, responses, sentMs };
 }
 
-/** `states`: those of all drives. */
+/** Decides one operation, with at most two fences. `states` are the latest responses of all drives. */
 async function decide(
   set: ErasureSet,
   task: Pick<Resolving, "key" | "doubt" | "isRebuild">,
@@ -130,7 +138,11 @@ async function decide(
     await decideFenced(set, { ...task, refused, ...(await fenceDrives(set, key, seen)) });
   const first = await fenceAndDecide(states);
 
-  // Another resolver fences while a large shard is rebuilt. If both began their shards again, neither would finish.
+  // If a drive has refused a rebuilt shard, keep the shard and fence again at once. Race:
+  // 1. This resolver starts to rebuild a large shard.
+  // 2. Another resolver fences the drives, and starts to rebuild the shard too.
+  // 3. The drive refuses this resolver's shard, because of the newer fence.
+  // If each resolver then rebuilt its shard from the start, they could overtake each other forever.
   const needsFence = first === "forwarded" || (first === "waiting" && refused.size > 0);
   const last = needsFence ? await fenceAndDecide(await readStates(set, key)) : first;
 
@@ -139,8 +151,12 @@ async function decide(
 }
 
 /**
- * The operation may be a heal that dropped a leftover. A hint with only its stamp would also condemn a later write of
- * the same id, which that drive has missed.
+ * Describes the operation for a hint.
+ *
+ * Name the exact writes that the operation removed, not just their ids. Race:
+ * 1. Drive 1 has a leftover version, and misses a later write of the same id.
+ * 2. A heal, whose stamp is later still, drops the leftover from drive 1.
+ * Without `removedUpTo`, a hint with the heal's stamp would declare the later write removed too.
  */
 function summaryOf(doubt: KeyState): Omit<CommittedWrite, "key"> {
   return { stamp: doubt.stamp, removed: removedBy(doubt), removedUpTo: writeStampsBefore(doubt) };
@@ -157,7 +173,7 @@ interface Votes extends Readonly<Record<Evidence, readonly number[]>> {
   readonly holders: number;
   /** Every drive has promised, and its evidence counts. */
   readonly hasHeardAll: boolean;
-  /** T1. */
+  /** The verdict of the tally (T1). */
   readonly verdict: RoundVerdict;
 }
 
@@ -179,7 +195,10 @@ const TRACED = {
   forwarded: "still in doubt",
 } as const;
 
-/** Any drive can show that the operation is settled or replaced. All other evidence holds only under the fence. */
+/**
+ * Groups the drives by their evidence. Any drive can show that the operation is settled or superseded. All other
+ * evidence counts only if the drive has promised this fence.
+ */
 function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
   const by: Record<Evidence, number[]> = {
     settled: [],
@@ -211,12 +230,17 @@ function votesOn(set: ErasureSet, { responses, doubt }: Resolving): Votes {
   return { ...by, quorum, acceptors, holders, hasHeardAll, verdict };
 }
 
-/** S1: the verdict, and what follows from it. */
+/** S1: acts on the verdict. */
 async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Progress> {
   const { writer } = resolving;
   const { verdict, hasHeardAll } = votes;
 
-  // A drive responds, is replaced, and its successor votes the other way. Then the last responses arrive.
+  // Do not decide on votes older than EVIDENCE_MS. Race:
+  // 1. Drive 1 votes.
+  // 2. Drive 1 is replaced and rebuilt.
+  // 3. The new drive gives another resolver the opposite vote.
+  // 4. This resolver's last votes arrive.
+  // Without this check, one resolver could commit the operation while the other rolls it back.
   if (votes.settled.length === 0 && isOutdated(set, resolving.sentMs)) return "waiting";
 
   if (verdict === "committed") return "settled";
@@ -232,9 +256,14 @@ async function act(set: ErasureSet, resolving: Resolving, votes: Votes): Promise
 }
 
 /**
- * S7: the operation is open only because of replaced drives, whose predecessors may have completed its quorum. Those
- * that can take it must. Otherwise a rebuild heals the key, the operation is settled without that drive, and after the
- * rebuild the drive completes a quorum for the old state. One that lacks its versions may *stand in*: it counts as is.
+ * S7: decides an operation that is undecided only because of rebuilding drives, whose predecessors may have completed
+ * its quorum. A rebuilding drive that lacks the operation's versions "stands in": the drive counts without a change.
+ *
+ * Count any other rebuilding drive only after rolling it forward. Race:
+ * 1. The rebuild copies the key's old state to the new drive.
+ * 2. The operation is settled without that drive.
+ * 3. The rebuild ends, so the drive votes again.
+ * Without the roll-forward, the drive could complete a read quorum for the old state.
  */
 async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Progress> {
   const { doubt, responses } = resolving;
@@ -255,7 +284,11 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
   if (pools !== "allowed") return pools;
   if (wanted > 0) return (await rollForwardDrives(set, resolving, targets, wanted)) < wanted ? "waiting" : "forwarded";
 
-  // A patch is precommitted without the drive, the rebuild ends, and the next resolver counts the drive against it.
+  // Only the rebuild itself may settle a patch with a stand-in, because the rebuild cannot end meanwhile. Race:
+  // 1. A resolver counts the rebuilding drive as a stand-in, and precommits the patch.
+  // 2. The rebuild ends.
+  // 3. A second resolver counts the same drive against the patch.
+  // Without this check, the second resolver could roll back a patch that the first resolver has committed.
   if (changeOf(doubt).put.length > 0 && resolving.isRebuild !== true) return "waiting";
 
   const precommitted = await precommit(set, resolving);
@@ -266,29 +299,41 @@ async function decideAfterLoss(set: ErasureSet, resolving: Resolving, votes: Vot
 }
 
 /**
- * Two of six drives take a removal. A put is chosen on the other four, of which two are replaced ones. Rolled forward
- * there, the removal would take that put. Half of the drives exclude such a rival, and the loss of one leaves so many
- * of a chosen change. Replaced holders of a removal do not count: they may settle it, and keep no trace.
+ * True if the operation has so many holders that no rival change can have been chosen. Race:
+ * 1. Two of six drives accept a removal.
+ * 2. A put is chosen on the other four drives, two of which are rebuilding.
+ * 3. A resolver rolls the removal forward on the rebuilding drives.
+ * Without this check, the removal would delete the acknowledged put.
+ *
+ * Half of the drives exclude such a rival, and a chosen change still has that many holders after one loss. Rebuilding
+ * holders of a removal do not count, because they may settle the removal and keep no trace of it.
  */
 function excludesRivals(set: ErasureSet, resolving: Resolving, votes: Votes): boolean {
   const holders = isRemoval(resolving) ? survivorsOf(resolving, votes, votes.taken) : votes.holders;
   return holders >= spareMajorityOf(set.size) - 1;
 }
 
-/** How many drives that were not replaced count for the operation, if those at `positions` have it. */
+/** Counts the survivors, which are drives that are not rebuilding, among `positions` and the absent drives. */
 function survivorsOf(resolving: Resolving, votes: Votes, positions: readonly number[]): number {
   const states = positions.flatMap((position) => stateAt(resolving, position) ?? []);
   const survivors = states.filter(({ isRebuilding }) => isRebuilding !== true);
   return survivors.length + votes.absent.length;
 }
 
-/** S5: how many of the W drives that choose the operation must not be replaced ones. */
+/** S5: returns how many of the W drives that choose the operation must be survivors. */
 function survivorsNeeded(set: ErasureSet, resolving: Resolving, votes: Votes): number {
-  // Drives 1 to 3 of five are precommitting a put. Drive 1 is replaced, and completes another with drives 4 and 5.
+  // A rebuilding drive must not be the only overlap between two quorums. Race:
+  // 1. Drives 1 to 3 of five precommit put A.
+  // 2. Drive 1 is replaced.
+  // 3. A resolver that cannot reach drives 2 and 3 precommits put B on drives 1, 4 and 5.
+  // Without half of the set as survivors, both rival puts would be chosen.
   const mayMissRival = !votes.hasHeardAll || votes.verdict !== "undecided";
   if (mayMissRival) return readQuorum(set.size);
 
-  // Only replaced drives settle a removal, and they forget it. S7 must then find enough others.
+  // A removal may rely on at most one rebuilding drive. Race:
+  // 1. Several rebuilding drives complete the removal's quorum.
+  // 2. Only those drives receive the SETTLE, and then forget the stamp.
+  // Without W - 1 survivors, the next resolver would find too few holders, and roll the removal back (S7).
   return isRemoval(resolving) ? votes.quorum - 1 : 0;
 }
 
@@ -297,8 +342,10 @@ function isRemoval({ doubt }: Resolving): boolean {
 }
 
 /**
- * True if a replaced drive can be rolled forward, at the latest when its own doubt is resolved. A later stamp is that
- * of a heal, which has seen no doubt. Another open operation that lacks its quorum may be waiting for this one.
+ * True if a rebuilding drive can be rolled forward, at the latest once its own in-doubt operation is resolved.
+ *
+ * A later stamp rules that out, because the stamp comes from a heal that saw nothing in doubt. So does another
+ * undecided operation without W holders, because the two operations could wait for each other forever.
  */
 function mayYetTake(set: ErasureSet, resolving: Resolving, state: KeyState): boolean {
   const { doubt } = resolving;
@@ -311,8 +358,11 @@ function mayYetTake(set: ErasureSet, resolving: Resolving, state: KeyState): boo
 }
 
 /**
- * Null: the other pools allow the operation to be committed. A change there may have overlooked it, if a fence can miss
- * all holders. If all drives respond, so few are left of an acknowledged operation only after the loss of several.
+ * Checks whether the other pools allow the operation to commit. If they do not, rolls the operation back or waits.
+ *
+ * The check is needed only if the holders are so few that a fence from another pool could have missed them all. The
+ * rollback requires that all drives respond: an acknowledged operation then has so few holders only after several
+ * losses.
  */
 async function consultOtherPools(set: ErasureSet, resolving: Resolving, votes: Votes): Promise<Decision | "allowed"> {
   if (votes.holders + spareMajorityOf(set.size) > set.size) return "allowed";
@@ -322,7 +372,7 @@ async function consultOtherPools(set: ErasureSet, resolving: Resolving, votes: V
   return basis === "broken" && votes.hasHeardAll ? await rollBack(set, resolving) : "waiting";
 }
 
-/** An offline or hung drive keeps the operation in doubt, and a later resolver rolls it back there. */
+/** Rolls the operation back. An offline or hung drive keeps the operation in doubt, for a later resolver. */
 async function rollBack(set: ErasureSet, { key, fence, doubt, responses }: Resolving): Promise<Decision> {
   const back = await callDrives(set, (drive, i) => {
     const response = responses[i];
@@ -335,8 +385,8 @@ async function rollBack(set: ErasureSet, { key, fence, doubt, responses }: Resol
 }
 
 /**
- * S3, S4: the positions of the drives that can be rolled forward. Null: they and the holders are fewer than W, or too
- * few drives hold the operation. Its writer needs no shards from them.
+ * S3, S4: finds the drives that can be rolled forward. The plan is impossible if there are too few holders to copy
+ * from, too few drives for W, or too few survivors. The operation's own writer needs no shards from the holders.
  */
 function planRollForward(set: ErasureSet, resolving: Resolving, votes: Votes): ForwardPlan {
   const { doubt, writer } = resolving;
@@ -377,8 +427,12 @@ async function rollForward(
   const wanted = Math.max(0, quorum - holders, survivorsMin - survivorsOf(resolving, votes, votes.taken));
   if ((await rollForwardDrives(set, resolving, targets, wanted)) < wanted) return "waiting";
 
-  // S5. Drives 1 and 2 promise this fence, and 1 lacks the version. A heal finds their promises equal, so it trusts the
-  // copy on 2 and sends it to 1. Then 2 is rolled forward, and 1 gets the copy. Only a new fence makes 1 refuse it.
+  // S5: fence again before counting absent drives together with drives that were just rolled forward. Race:
+  // 1. Drives 1 and 2 promise this fence. Drive 1 lacks the version, so it counts for the removal.
+  // 2. A heal finds equal promises, trusts the copy on drive 2, and sends that copy to drive 1.
+  // 3. This resolver rolls the removal forward on drive 2.
+  // 4. The heal's copy reaches drive 1.
+  // Without a new fence, drive 1 would accept the copy, and the removal would be settled with fewer than W drives.
   if (wanted > 0 && votes.absent.length > 0) return "forwarded";
 
   const precommitted = await precommit(set, resolving);
@@ -391,8 +445,10 @@ async function rollForward(
 }
 
 /**
- * S5: returns the positions of the drives that have recorded the operation under this fence. Without the record, a
- * later resolver that reaches other drives could roll back what a client has read.
+ * S5: precommits the operation, and returns the positions of the drives that have recorded it under this fence. Race:
+ * 1. This resolver finds the operation on W drives, but on fewer than F, and commits it. A client reads the result.
+ * 2. A second resolver reaches no drive that has the SETTLE, and finds that the operation missed F.
+ * Without the precommit, the second resolver would roll back what the client has read.
  */
 async function precommit(set: ErasureSet, { key, fence, doubt }: Resolving): Promise<readonly number[]> {
   const responses = await callDrives(set, (drive) => drive.precommit(key, fence, doubt.stamp));
@@ -410,14 +466,14 @@ async function settleEverywhere(set: ErasureSet, decided: CommittedWrite): Promi
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
 
   const unresponsive = [...done.keys()].filter((i) => done[i]?.ok === false);
-  // A drive that does not respond may lack it.
+  // A drive that does not respond may lack the operation.
   if (unresponsive.length > 0) set.hints?.addHint(decided, unresponsive, true);
   return done.every((outcome, i) => set.drives[i] === null || outcome.ok);
 }
 
 /**
- * Resolves every operation that any drive of the set has in doubt. Called at startup. `waiting`: keys that need an
- * unresponsive drive.
+ * Resolves every operation that any drive of the set has in doubt, at startup. Returns the number of decided keys, and
+ * the keys that must wait for an unresponsive drive.
  */
 export async function resolveAll(
   set: ErasureSet,

@@ -52,16 +52,17 @@ export interface Resolving extends Fenced {
   /** Present if the resolver is the operation's writer. */
   readonly writer?: {
     readonly changes: Changes;
-    /** It knows that the operation has not been chosen, because it also knows which offline drives never got it. */
+    /** The writer knows that the operation was not chosen, because it knows which offline drives never got COMMIT. */
     readonly lacksQuorum: boolean;
-    /** It wants even a short operation to be committed. */
+    /** The writer wants the operation to be committed even if it could be rolled back. */
     readonly prefersCommit: boolean;
   };
 }
 
 /**
- * Applies the operation to the drives at these positions, until `wanted` have accepted it. Its writer applies it to all
- * of them. Returns how many have: none if the operation added several versions, or if too few shards are left.
+ * Applies the operation to the drives at `positions` until `wanted` drives have accepted it, and returns how many did.
+ * The operation's own writer tries all positions. The result is 0 if the operation added several versions, or if too
+ * few shards can be read. Drive errors are not thrown.
  */
 export async function rollForwardDrives(
   set: ErasureSet,
@@ -100,7 +101,7 @@ export async function rollForwardDrives(
   return accepted;
 }
 
-/** A replaced drive does not have the bucket yet. */
+/** Sends ROLLFORWARD to one drive. Creates the bucket if necessary, because a new drive may not have it yet. */
 async function applyTo(drive: Drive, { key, fence, doubt }: Resolving, change: Change): Promise<DriveOutcome<boolean>> {
   const response = await drive.rollForward(key, fence, doubt.stamp, change);
   if (response.ok || response.error.code !== "NotFound") return response;
@@ -123,8 +124,13 @@ async function rollForwardOwn(
 }
 
 /**
- * A patch is derived from a holder, because the planned one fits only the state that was read. On a drive that was not
- * read, it would put the new stamp on metadata that lack an earlier change.
+ * Returns the change with which a writer rolls a drive forward.
+ *
+ * Derive a patch from a holder, because the planned patch fits only the state that was read. Race:
+ * 1. Drive 1 misses patch A.
+ * 2. The writer plans patch B without a response from drive 1.
+ * 3. The writer rolls B forward on drive 1.
+ * With the planned patch, drive 1 would get the newest stamp on metadata that lack A, and A could be lost.
  */
 function ownChangeFor(resolving: Resolving, position: number, planned: Change): Change {
   if (planned.kind !== "patch" && planned.kind !== "patch-versions") return planned;
@@ -132,7 +138,7 @@ function ownChangeFor(resolving: Resolving, position: number, planned: Change): 
   return derivedPatch(resolving.doubt, metaAt(resolving, position)) ?? planned;
 }
 
-/** Undefined: the drive has not responded to the fence. */
+/** Returns a drive's state under the fence, or undefined if the drive did not respond. */
 export function stateAt({ responses }: Fenced, position: number): KeyState | undefined {
   const response = responses[position];
   return response?.ok === true ? response.value.state : undefined;
@@ -142,7 +148,10 @@ function metaAt(fenced: Fenced, position: number): Uint8Array | null {
   return stateAt(fenced, position)?.meta ?? null;
 }
 
-/** The change that reproduces the operation on this drive. Null: it cannot be constructed. */
+/**
+ * Builds the change that reproduces the operation on one drive, staging rebuilt shards under `op`. Returns null if no
+ * such change exists. Throws QuorumError or DriveError if the shards cannot be rebuilt.
+ */
 async function changeFor(set: ErasureSet, resolving: Resolving, position: number, op: string): Promise<Change | null> {
   const { key, doubt, responses } = resolving;
   const { put, removed } = changeOf(doubt);

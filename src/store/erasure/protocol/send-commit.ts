@@ -38,7 +38,10 @@ export interface FailedRound {
   readonly replacedDamaged: ReadonlySet<number>;
 }
 
-/** Returns when the fast quorum has accepted, or cannot any more. `isFirst`: the change was not sent before. */
+/**
+ * Sends one round of COMMIT. If the fast quorum accepts, records the hints and starts to settle. Otherwise returns the
+ * responses, including drive errors, and leaves the change in doubt. `isFirst` is false for a retry.
+ */
 export async function sendCommit(
   set: ErasureSet,
   plan: CommitPlan,
@@ -56,8 +59,11 @@ export async function sendCommit(
 
   const votes = votesOf(plan, responses);
   const counted = evaluateCommit(votes, plan.quorums.fastQuorum);
-  // A drive accepts, and this process is frozen. The drive is replaced, and a resolver finds the write short without
-  // it. Then the last responses arrive here. So old responses must be confirmed under a fence.
+  // Confirm responses older than EVIDENCE_MS under a fence. Race:
+  // 1. Drive 1 accepts the write, and this process stalls.
+  // 2. Drive 1 is replaced and rebuilt. A resolver finds no quorum, and rolls the write back.
+  // 3. The last acceptances arrive here.
+  // Without this check, the writer would acknowledge a write that has been rolled back.
   const verdict = counted === "committed" && isOutdated(set, proposal.sentMs) ? "undecided" : counted;
   if (verdict !== "committed") {
     const finalVotes = votes.map((vote) => (vote === "late" ? "unknown" : vote));
@@ -126,8 +132,8 @@ function send(round: CommitRound, set: ErasureSet, proposal: Proposal, position:
 }
 
 /**
- * The conditions under which a drive may apply the change to what was read. Null: the drive must be left out.
- * `known`: this node's last write of the key, if it is not settled everywhere.
+ * Returns the terms for one drive, including its precondition, or null if the drive must be left out. `known` is this
+ * node's last write of the key, if that write is not yet settled everywhere.
  */
 function termsFor(set: ErasureSet, { plan, terms }: Proposal, position: number, known?: Unsettled): CommitTerms | null {
   const { reading } = plan;
@@ -144,8 +150,11 @@ function termsFor(set: ErasureSet, { plan, terms }: Proposal, position: number, 
   const prior = isInDoubt(state) && reading.rolledBack.has(state.stamp) ? state.prev.stamp : state.stamp;
   if (reading.isGuess === true) return { ...terms, prior, promised: null, leavesNothing: true };
 
-  // R3. Drive 1 has missed a delete marker, and responds to a reader. The version below the marker is overwritten
-  // without drive 2. The marker is removed from drive 2, which responds then. Both show what no GET could see.
+  // R3: if the drives differ, have them flag a removal, so that readers read twice. Race:
+  // 1. Drive 1, which has missed a delete marker, responds to a reader.
+  // 2. The version below the marker is overwritten without drive 2.
+  // 3. The marker is removed from drive 2, which then responds.
+  // Without the flag, both drives would agree on a version that was never current during the read.
   const isBehind = isRemoval(plan) && reading.merged.differing.length > 0;
   return { ...terms, prior, promised: state.promised, isBehind };
 }
@@ -175,9 +184,13 @@ function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | nu
 }
 
 /**
- * Resends COMMIT to the drives in `replacedDamaged`, now allowing them to replace an unreadable xl.meta. The others
- * keep their `first` responses. An abandoned drive may yet accept: if it counted against the write, the writer could
- * roll back and repeat what a reader has just seen on F drives.
+ * Resends COMMIT to the drives in `replacedDamaged`, now allowing them to replace an unreadable xl.meta. The other
+ * drives keep their `first` responses.
+ *
+ * Record an abandoned drive as a timeout, so that its vote is unknown. Race:
+ * 1. The first round ends without a hung drive.
+ * 2. That drive accepts the write, and a reader finds the write on F drives.
+ * If the drive counted against the write, the writer could roll back and repeat a write that has been read.
  */
 function sendOverDamage(
   set: ErasureSet,
@@ -200,10 +213,12 @@ function abandoned(set: ErasureSet, position: number): DriveError {
   return new DriveError("Timeout", `${set.drives[position]?.endpoint} has not responded to the commit`);
 }
 
+/** True if the drive responded with this error. */
 export function hasFailedWith(code: DriveErrorCode, response: RoundResponse | null | undefined): boolean {
   return response?.ok === false && response.error.code === code;
 }
 
+/** True if the drive failed because it cannot decode the key's xl.meta. */
 export function isDamaged(response: RoundResponse | null | undefined): boolean {
   return hasFailedWith("Corrupt", response);
 }

@@ -188,7 +188,7 @@ function sendSettle(set: ErasureSet, { plan, stamp, votes }: Acknowledged): read
   return responses;
 }
 
-/** A drive that does not respond now gets a hint. */
+/** Sends SETTLE to all drives, and records a hint for each drive that fails. */
 async function settleDecided(set: ErasureSet, decided: CommittedWrite): Promise<void> {
   const { key, stamp } = decided;
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });

@@ -13,8 +13,8 @@ import type { MergedVersion } from "./merge-versions.ts";
 import type { KeyReading } from "./reconcile-key.ts";
 
 /**
- * Finds the shards of a version from the metadata of the drives that have copies. A copy's own shard number decides,
- * unless too many copies contradict the distribution; then the distribution decides.
+ * Locates the shards of a version. Each copy's own shard number decides, unless too many copies contradict the
+ * version's distribution; then the distribution decides. Throws QuorumError ("ReadQuorum") for a delete marker.
  */
 export function shardSources(reading: KeyReading, merged: MergedVersion): ShardSources {
   const sample = versionOn(reading, merged, merged.holders[0] as number);
@@ -109,6 +109,7 @@ function indexOfCopy(body: Uint8Array, other: Uint8Array, otherIndex: number): n
   return index;
 }
 
+/** Returns the numbers and sizes of a version's parts. A delete marker has no parts. */
 export function storedParts(body: AnyVersion): StoredPart[] {
   const parts: StoredPart[] = [];
   if (body.type === VERSION_TYPE.object) {
@@ -128,7 +129,7 @@ export function storedParts(body: AnyVersion): StoredPart[] {
   return parts;
 }
 
-/** The version as the drive at this position has it. */
+/** Returns the version as the drive at `position` has it. The position must be one of `merged.copies`. */
 export function versionOn(reading: KeyReading, merged: MergedVersion, position: number): XlVersion {
   const meta = present(reading.metas[position], "the xl.meta of a holder");
   return present(meta.find(merged.header.versionId), "the version of a holder");

@@ -12,7 +12,13 @@ import {
   UNKNOWN_BASIS,
 } from "#store/storage/drive/drive.ts";
 
-/** "short": the change never had its quorum and cannot get it, so it may be rolled back. "open": neither is certain. */
+/**
+ * The verdict on a change.
+ *
+ * - "committed": the change has its quorum.
+ * - "no-quorum": too many drives are against the change, so it may be rolled back.
+ * - "undecided": the verdict depends on drives whose votes are unknown.
+ */
 export type RoundVerdict = "committed" | "no-quorum" | "undecided";
 
 /** The verdict on one round. Drives that are neither for nor against the change may turn out to be either. */
@@ -28,17 +34,18 @@ export interface Tally {
   /** W and F of the change. */
   readonly quorum: number;
   readonly fastQuorum: number;
-  /** They took the change from its writer. */
+  /** The drives that accepted the change from its writer. */
   readonly accepted: number;
-  /** They do not have the change. */
+  /** The drives that do not have the change. */
   readonly without: number;
-  /** They have it, and have not precommitted it. */
+  /** The drives that have the change, and have not precommitted it. */
   readonly notPrecommitted: number;
 }
 
 /**
- * A change is short only if it has missed both the fast round and the precommit. Precommits never make it committed
- * here: only the coordinator that collected W of them under its own fence may conclude that.
+ * T1: returns the verdict on both rounds together. The verdict is "no-quorum" only if the change has missed both the
+ * fast round and the precommit. Precommits never make the change committed here, because they may stem from different
+ * fences. Only the resolver that collected W precommits under its own fence may conclude that.
  */
 export function evaluateTally({ drives, quorum, fastQuorum, accepted, without, notPrecommitted }: Tally): RoundVerdict {
   const fast = evaluateRound(drives, fastQuorum, accepted, without);
@@ -54,8 +61,14 @@ export interface Testimony extends Pick<Tally, "drives" | "quorum" | "without"> 
 }
 
 /**
- * Only drives that took the operation from its writer know F, and only they count towards it. A resolver may have
- * rolled another drive forward just before an earlier resolver's rollback arrives elsewhere.
+ * Counts the holders of an in-doubt operation.
+ *
+ * Count only drives that accepted the operation from its writer towards F. Race:
+ * 1. The writer misses its quorum, and its rollback is delayed.
+ * 2. A resolver that cannot reach drive 1 rolls another drive forward, so that F drives hold the operation.
+ * 3. A reader counts the holders.
+ * 4. The writer's rollback reaches drive 1, which was never fenced.
+ * If the forwarded drive counted, the reader could return a write that is later rolled back.
  */
 export function tallyOf({ drives, quorum, holders, without }: Testimony): Tally {
   const direct = holders.filter(({ fastQuorum, basis }) => fastQuorum !== PRECOMMITTED && basis !== UNKNOWN_BASIS);
@@ -70,6 +83,7 @@ export function tallyOf({ drives, quorum, holders, without }: Testimony): Tally 
   };
 }
 
+/** Counts the holders that have not precommitted their in-doubt operation. */
 export function countNotPrecommitted(holders: readonly KeyState[]): number {
   return holders.filter(({ fastQuorum }) => fastQuorum !== PRECOMMITTED).length;
 }
@@ -80,11 +94,18 @@ export function countNotPrecommitted(holders: readonly KeyState[]): number {
 export type RoundResponse = DriveOutcome<CommitResponse | null>;
 
 /**
- * "missing": the drive lacks the version that is to be removed. "untouched": it failed before changing anything.
- * "late": it has not responded yet.
+ * How a drive's response to COMMIT counts.
+ *
+ * - "accepted": the drive has applied the change.
+ * - "missing": the drive lacks the version that is to be removed, which counts for the removal.
+ * - "refused": the drive has promised never to accept this COMMIT.
+ * - "untouched": the drive was left out, or failed before changing anything.
+ * - "unknown": the call failed, and the drive may have applied the change.
+ * - "late": the drive has not responded yet.
  */
 export type CommitVote = "accepted" | "missing" | "refused" | "untouched" | "unknown" | "late";
 
+/** Returns the writer's verdict on a round of COMMIT. `votes` has one entry for each drive of the set. */
 export function evaluateCommit(votes: readonly CommitVote[], quorum: number): RoundVerdict {
   let done = 0;
   let never = 0;
@@ -106,7 +127,7 @@ export function mayHold(vote: CommitVote | undefined): boolean {
   return vote === "accepted" || vote === "unknown";
 }
 
-/** `removes`: the change is a removal. */
+/** Maps a drive's response to a vote. `removes` is true if the change is a removal. */
 export function voteOf(response: RoundResponse, removes: boolean): CommitVote {
   if (!response.ok) return voteOfError(response.error);
   if (response.value === null) return "untouched";

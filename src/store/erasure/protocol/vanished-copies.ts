@@ -12,8 +12,8 @@ import { readQuorum } from "../set/quorum.ts";
 import type { ReadState } from "./reconcile-key.ts";
 
 /**
- * If only a minority of the drives has an xl.meta of the key, queries the others' indexes for what they should have,
- * and adds the results to `states`. Null: no query is needed.
+ * Adds to `states` what the drives' indexes know of lost files, if fewer than half of the drives have the key's
+ * xl.meta. Returns null instead of a promise if no query is needed.
  */
 export function addVanished(set: ErasureSet, key: ObjectPath, states: (ReadState | undefined)[]): Promise<void> | null {
   if (key.bucket === SYSTEM_BUCKET) return null; // it has no index

@@ -14,6 +14,7 @@ import { InDoubt, UndecidedVersion, UnstableKey } from "./reconcile-key.ts";
 /** How long a read is retried, in ms. One listing page may meet many such writes. */
 const DECIDING_MS = 20_000;
 
+/** The parts of the store that a read needs in order to resolve writes. */
 export interface Deciding {
   readonly locks: Locks;
   readonly background: BackgroundWork;
@@ -23,7 +24,12 @@ export interface Deciding {
   replayRemovals?(key: ObjectPath): Promise<void>;
 }
 
-/** `locked`: the name of the key whose lock the caller has; null = none. */
+/**
+ * Runs `read`, resolving the writes that block it and retrying for up to DECIDING_MS. `locked` is the name of the key
+ * whose lock the caller holds, or null.
+ *
+ * Rethrows InDoubt, UnstableKey or UndecidedVersion if retrying does not help, and any other error at once.
+ */
 export async function whenDecided<T>(by: Deciding, locked: string | null, read: () => Promise<T>): Promise<T> {
   const { clock } = by.activeSets[0] as ErasureSet;
   const untilMs = clock.elapsedMs() + DECIDING_MS;
@@ -57,7 +63,10 @@ export async function whenDecided<T>(by: Deciding, locked: string | null, read: 
   }
 }
 
-/** A doubt in one pool may have to be resolved before that of another, so pools that fail get a second attempt. */
+/**
+ * Resolves the key in every pool, and returns whether that succeeded. One pool's write may have to be resolved before
+ * another pool's write, so pools that fail get a second attempt.
+ */
 async function clearDoubts(by: Deciding, key: ObjectPath): Promise<boolean> {
   const sets = by.setsOf(key);
   const blocked: ErasureSet[] = [];
@@ -72,7 +81,7 @@ async function clearDoubts(by: Deciding, key: ObjectPath): Promise<boolean> {
   return true;
 }
 
-/** Reads while the key's writers queue. Those of other nodes queue only briefly. */
+/** Runs `read` under the key's locks, and passes its errors on. Writers on other nodes wait only briefly. */
 export async function readLocked<T>(
   by: Deciding,
   key: ObjectPath,

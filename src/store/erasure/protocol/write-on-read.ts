@@ -46,6 +46,7 @@ export class Rereads {
     }
   }
 
+  /** Releases the cluster lock, if `queue` acquired it. */
   leave(): void {
     this.lock?.[Symbol.dispose]();
     this.lock = null;
@@ -67,8 +68,10 @@ export class Rereads {
 }
 
 /**
- * Runs a read-modify-write of a key, retrying if another node changed the key in between. It is for background work;
- * requests have pools/commit-attempts.ts.
+ * Runs a read-modify-write of a key, and retries after each WriteConflict. This function is for background work;
+ * requests use pools/commit-attempts.ts.
+ *
+ * Throws the last WriteConflict if the key stays contended, and any other error of `work` at once.
  */
 export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, work: () => Promise<T>): Promise<T> {
   const rereads = new Rereads(sets, name);

@@ -1,10 +1,10 @@
 /**
- * How a writer learns the outcome of a write that missed its fast quorum and could not be taken back (steps W5 to W7 of
- * docs/internals/protocol.md). It fences the drives, and each tells in its response what it knows of the write. If that
- * proves nothing, the writer resolves the write as any resolver would, and asks again.
+ * How a writer learns the outcome of a write that missed its fast quorum and could not simply be rolled back
+ * (docs/internals/protocol.md, W5 to W7). The writer fences the drives, and each drive reports what it knows of the
+ * write. If the reports prove nothing, the writer resolves the write as any resolver would, and asks again.
  *
- * A SETTLE proves that the write is committed. A rollback does not prove the opposite: resolvers also roll back the
- * last copies of a committed write whose version is gone.
+ * A SETTLE proves that the write is committed. A rollback does not prove the opposite, because resolvers also roll back
+ * the last copies of a committed write whose version has since been removed.
  */
 import { type CommitTerms, isInDoubt, type KeyState, type Past } from "#store/storage/drive/drive.ts";
 import { changedAt } from "#store/storage/xl-meta/version-stamp.ts";
@@ -34,7 +34,7 @@ export interface Proposal {
   readonly sentMs: number;
 }
 
-/** The outcome of a write that did not reach its quorum. "gone": it has no effect, and never will have one. */
+/** The outcome of a write that missed its fast quorum. An aborted write has no effect, and never will have one. */
 export type WriteOutcome = "committed" | "aborted" | "unknown";
 
 /** What one drive has responded to the fence. */
@@ -42,10 +42,11 @@ interface Witness {
   readonly position: number;
   readonly state: KeyState;
   readonly past: Past;
+  /** The drive has this write in doubt. */
   readonly isHolder: boolean;
-  /** It has promised the writer's fence, so only a later resolver can change its `past`. */
+  /** The drive has promised the writer's fence, so only a later resolver can change `past`. */
   readonly isFenced: boolean;
-  /** It has settled the write or something newer, so nobody can while it remembers that. */
+  /** The drive has settled this write or a newer write, so nobody can change `past` while the drive remembers that. */
   readonly isFinal: boolean;
 }
 
@@ -57,7 +58,10 @@ interface Hearing {
   readonly witnesses: readonly Witness[];
 }
 
-/** Returns the outcome of a write that missed its quorum. `votes`: the responses to the write itself. */
+/**
+ * Determines the outcome of a write that missed its fast quorum. `votes` are the responses to COMMIT. If too many
+ * drives fail, the result is "unknown". The caller must settle a committed write.
+ */
 export async function outcomeOf(
   set: ErasureSet,
   proposal: Proposal,
@@ -101,8 +105,8 @@ async function resolveOwn(set: ErasureSet, hearing: Hearing, fenced: Fenced): Pr
 }
 
 /**
- * Whether a write on so many drives is precommitted although it could be rolled back. An object is re-encoded for the
- * remaining drives instead, but without shards another attempt would do no better (ADR 0057), except after a conflict.
+ * True if the writer should precommit a write that it could also roll back. An object is better re-encoded for the
+ * remaining drives. For a change without shards, a retry helps only after a conflict (ADR 0057).
  */
 export function prefersPrecommit({ quorums }: CommitPlan, votes: readonly CommitVote[], holders: number): boolean {
   const hasNoShards = quorums.kind !== "object" && quorums.kind !== "patch";
@@ -134,9 +138,12 @@ function witnessesOf(set: ErasureSet, proposal: Proposal, fenced: Fenced): Witne
     return [{ position, state, past, isHolder, isFenced: promised, isFinal }];
   });
 
-  // A resolver counts a replaced drive for the write, even if the writer knows that it never got it. Once the drive has
-  // been rebuilt, it no longer says that it was replaced. If it was replaced before a patch was sent, it can stand in
-  // for that (S7), and end its rebuild a moment later.
+  // Do not trust a drive that denies having had the write, if the drive may have been replaced. Race:
+  // 1. Drive 1 is replaced, and a resolver counts it as a stand-in for the write (S7).
+  // 2. The write is settled.
+  // 3. The rebuild ends. Drive 1 now looks like any other drive, and reports "never".
+  // Without this check, the writer could retry a committed write. For a patch this can happen within EVIDENCE_MS,
+  // because the drive may have been replaced before the patch was sent.
   const maybeSettled = heard.some((one) => one.past === "unknown" || hasSettled(one));
   const mayBeRebuilt = proposal.plan.quorums.kind === "patch" || isOutdated(set, proposal.sentMs);
   const isLost = ({ state, past }: Witness): boolean =>
@@ -161,16 +168,18 @@ function inDoubtOn(witnesses: readonly Witness[]): readonly KeyState[] {
 // ---- success
 
 /**
- * Two nodes delete a version with If-Match, and only one may report success. Afterwards every drive lacks the version,
- * whoever removed it, so resolvers settle both removals.
+ * True if the client's response depends on whether this very removal removed the version. Race:
+ * 1. Two nodes delete the same version with If-Match, and one removal commits.
+ * 2. The drives now lack the version, so a resolver settles the other removal too.
+ * If one SETTLE sufficed as proof, both clients would get a success.
  */
 function needsCredit(plan: CommitPlan): boolean {
   return isRemoval(plan) && plan.isPlainRemoval !== true;
 }
 
 /**
- * W5: a drive has settled the write. A removal that needs credit has itself removed the version from half of the
- * drives. A change that had ended the version before it would have left it fewer.
+ * W5: true if a drive has settled the write. A removal that needs credit must itself have removed the version from half
+ * of the drives. If another change had removed the version first, fewer copies would have been left.
  */
 function isCommitted({ proposal: { plan }, votes, witnesses }: Hearing): boolean {
   return witnesses.filter(hasSettled).length >= (needsCredit(plan) ? readQuorum(votes.length) : 1);
@@ -178,7 +187,10 @@ function isCommitted({ proposal: { plan }, votes, witnesses }: Hearing): boolean
 
 // ---- failure
 
-/** W6: by these witnesses, the write has had neither F drives nor W precommits. `spare`: that holds without so many. */
+/**
+ * W6: true if the witnesses prove that the write had neither F acceptances nor W precommits. The proof about precommits
+ * must hold even without `spare` of the witnesses.
+ */
 function lacksQuorum({ proposal, votes }: Hearing, witnesses: readonly Witness[], spare = 0): boolean {
   const { quorum, fastQuorum } = proposal.plan.quorums;
   const against = witnesses.filter((one) => isAgainst(proposal, one)).map(({ position }) => position);
@@ -191,7 +203,10 @@ function lacksQuorum({ proposal, votes }: Hearing, witnesses: readonly Witness[]
   return lacksFastQuorum && evaluateRound(votes.length, quorum, 0, notPrecommitted - spare) === "no-quorum";
 }
 
-/** A drive that has lacked the version may have been counted for its removal, although it never had the removal. */
+/**
+ * True if the drive cannot have counted for the write. For a removal, the drive must also have had the version, because
+ * a drive without the version counts for the removal without ever receiving it.
+ */
 function isAgainst(proposal: Proposal, { position, state, past }: Witness): boolean {
   const { plan, changes, terms } = proposal;
   if (past !== "never") return false;
@@ -212,9 +227,13 @@ function hadVersions({ reading }: CommitPlan, ids: ReadonlySet<string>, position
   return ids.size > 0 && had.length === ids.size;
 }
 
-/** W7: the write is short for good, because its witnesses are final, or too few drives are left to roll it forward. */
+/** W7: true if the write can never get a quorum, because the witnesses are final or too few holders are left. */
 function isAborted(hearing: Hearing): boolean {
-  // A replaced drive stands in for a patch (S7), takes a later put, and ends its rebuild. It never had the patch.
+  // Require one more final witness than the quorum suggests. Race:
+  // 1. A rebuilding drive stands in for a patch (S7), which commits.
+  // 2. The drive accepts a later put, and its rebuild ends.
+  // 3. The drive truthfully reports that it never had the patch.
+  // Without the spare witness, the writer could retry a committed patch.
   const finals = hearing.witnesses.filter((one) => one.isFinal && staysFinal(hearing.proposal, one));
   if (lacksQuorum(hearing, finals, 1)) return true;
 
@@ -223,8 +242,13 @@ function isAborted(hearing: Hearing): boolean {
 }
 
 /**
- * Four of six drives take another version, remove it, and forget their stamps. They look as before, so a resolver rolls
- * them forward from the other two. Only the loss or change of a version that the write patches or removes will last.
+ * True if the drive has lost or changed a version that the write patches or removes, and so can never accept the write.
+ *
+ * Do not rely on a newer stamp alone. Race:
+ * 1. Two of six drives hold the write. The other four accept a new version, so their stamps are newer.
+ * 2. That version is removed, and the four drives forget their stamps. They now look as before.
+ * 3. A resolver rolls the write forward on those drives.
+ * Without this check, a write that was reported as aborted would take effect.
  */
 function staysFinal({ plan, changes, terms }: Proposal, { position, state }: Witness): boolean {
   const ids = namedIn(changes);
@@ -235,17 +259,24 @@ function staysFinal({ plan, changes, terms }: Proposal, { position, state }: Wit
   return held.length < ids.length && isReadable(settledOf(state)) && hadVersions(plan, new Set(ids), position);
 }
 
+/** True if too few drives can still count for the write for any resolver to roll it forward. */
 function cannotRollForward({ proposal, votes }: Hearing, bound: readonly Witness[]): boolean {
   const { changes } = proposal;
   const drives = votes.length;
 
-  // A later resolver fences a drive, counts it for the write, and then a newer write is settled there. The drive
-  // refuses this fence and shows no doubt. So it must prove that it never had the write.
+  // A drive that has refused this fence must prove that it never had the write. Race:
+  // 1. A later resolver fences the drive, and counts it for the write.
+  // 2. A newer write is settled on the drive.
+  // 3. The drive refuses this fence, and shows nothing in doubt.
+  // Without the proof, the writer could retry a write that the resolver has committed.
   const clean = bound.filter((one) => (one.isFenced ? !one.isHolder : isAgainst(proposal, one)));
   if (clean.length === drives) return true;
 
-  // A drive refuses this removal, and then loses the version to another one, or to the rollback of its put. A resolver
-  // that comes later counts it for this removal. So only drives that keep every version are against it.
+  // Only a drive that keeps every named version counts against a removal. Race:
+  // 1. The drive refuses this removal.
+  // 2. The drive loses the version to another removal, or to the rollback of the version's put.
+  // 3. A later resolver finds the version absent, and counts the drive for this removal.
+  // Without this check, a removal that was reported as aborted could take effect.
   const keepsAll = ({ state }: Witness): boolean => {
     const held = new Set(versionIdsOf(settledOf(state)));
     return removedIn(changes).every((id) => held.has(id));

@@ -1,6 +1,13 @@
 /**
- * The rules by which one drive responds in the commit protocol (docs/internals/protocol.md). Each is a pure function
- * of the drive's state for the key and the request. KeyWrites calls them.
+ * The drive's side of the commit protocol (docs/internals/protocol.md, D1 to D6). erasure/protocol/commit-version.ts
+ * explains the design. Each rule is a pure function of the request and the drive's state for the key. KeyWrites calls
+ * the rules under the key's lock, and makes their decisions durable.
+ *
+ *   settled -- COMMIT or ROLLFORWARD --> in doubt -- SETTLE ----> settled, with the new state
+ *                                                 -- ROLLBACK --> settled, with the previous state
+ *
+ * PRECOMMIT flags the in-doubt operation. FENCE changes no version, but makes the drive refuse older writers and older
+ * resolvers.
  */
 
 import {
@@ -39,9 +46,12 @@ const DAMAGED = { kind: "damaged" } as const;
 const ALREADY_APPLIED = { kind: "already-applied" } as const;
 const BLOCKED = { kind: "blocked" } as const;
 
-/** D1, COMMIT: returns the new xl.meta if the drive accepts the change, else the reason for refusing. */
+/** D1, COMMIT: returns the new xl.meta or the reason for refusing the change. Throws as `applyChange` does. */
 export function decideCommit(state: KeyState, change: Change, terms: CommitTerms): ChangeDecision {
-  // Equal stamps do not prove equal versions. The guessed drive may have missed one, and would then show an empty key.
+  // If the writer has only guessed the key's state, check the versions as well as the stamp. Race:
+  // 1. Drive 1 misses version A, and then accepts version B, so all drives have the same stamp.
+  // 2. A writer reads only drive 1, and removes B as the key's only version.
+  // Without this check, the removal would commit, and drive 1 would show an empty key although A exists.
   if (terms.leavesNothing === true && hasOtherVersions(state.meta, change)) {
     return refusalOf(state, terms) ?? PRECONDITION_FAILED;
   }
@@ -69,8 +79,8 @@ function hasOtherVersions(meta: Uint8Array | null, change: Change): boolean {
 }
 
 /**
- * "missing": the version to change does not exist. "damaged": the xl.meta cannot be decoded, so it is unknown whether
- * the version exists or what else a put would replace. Only `overDamage` lets a put replace such a file (ADR 0018).
+ * Applies the change if the drive has the versions that it names. If the xl.meta cannot be decoded, nobody knows which
+ * versions a put would destroy, so only `overDamage` lets a put replace the file (ADR 0018).
  */
 function decideChange(meta: Uint8Array | null, change: Change, overDamage: boolean): ChangeDecision {
   if (change.kind === "delete-versions" && hasOnlySome(meta, change.versionIds)) return PRECONDITION_FAILED;
@@ -81,8 +91,10 @@ function decideChange(meta: Uint8Array | null, change: Change, overDamage: boole
 }
 
 /**
- * A resolver infers which versions a delete names from what one holder lost. If that drive had removed only some of
- * them, the rest would survive on the drives that are rolled forward from it.
+ * True if the drive has some but not all of these versions, and must therefore refuse their removal. Race:
+ * 1. A removal of versions A and B reaches a drive that has only A.
+ * 2. A resolver infers the removal from what that drive lost, and rolls other drives forward.
+ * Without the refusal, B would survive on those drives although they count for the removal.
  */
 function hasOnlySome(meta: Uint8Array | null, versionIds: readonly string[]): boolean {
   const named = new Set(versionIds);
@@ -107,22 +119,28 @@ export function pastOf(state: KeyState, memory: Memory, about: Stamp): Past {
   return memory.undone?.includes(about) === true ? "undone" : "never";
 }
 
-/** `stamp`: that of the fence. The writer's own rollback has no fence, and gives `expect`. */
+/** A request to undo the operation `expect` under the fence `stamp`. A writer without a fence passes `expect` twice. */
 export interface RollBackRequest {
   readonly stamp: Stamp;
   readonly expect: Stamp;
 }
 
-/** D4: a resolver also rolls back the last copies of a committed operation, once its version has been removed. */
+/**
+ * D4: returns what the drive remembers of an operation after a rollback. Only the writer's own rollback leaves "never",
+ * because a resolver also rolls back the last copies of a committed operation whose version has been removed.
+ */
 export function pastAfterRollBack({ stamp, expect }: RollBackRequest, doubt: { readonly fastQuorum: number }): Past {
   if (stamp === expect) return "never";
   return doubt.fastQuorum === PRECOMMITTED ? "unknown" : "undone";
 }
 
 /**
- * D4, ROLLBACK: undoes the in-doubt operation `expect`. "gone": the drive never had the operation, or has undone
- * it. A settled operation is not gone, even if others have followed it. If so many have followed that the drive no
- * longer knows, it refuses. It also refuses after a later fence, whose resolver may have committed the operation.
+ * D4, ROLLBACK: decides whether to undo the operation `expect`.
+ *
+ * - "rollBack": the operation is in doubt, and the drive restores the previous state.
+ * - "not-held": the drive never had the operation, or has already undone it.
+ * - "refused": the drive has settled the operation, or no longer remembers. The drive also refuses after a later fence,
+ *   whose resolver may have committed the operation.
  */
 export function decideRollBack(
   state: KeyState,
@@ -138,8 +156,9 @@ export function decideRollBack(
 }
 
 /**
- * D5, ROLLFORWARD: applies the operation `stamp` under the fence `fence`. "there": the drive already has it. A promise
- * above the fence refuses it, because that promise is the only trace of a delete that found nothing.
+ * D5, ROLLFORWARD: applies the operation `stamp` under the fence `fence`. The result is "blocked" if `fence` is not the
+ * drive's newest fence, or if the drive has a newer stamp, a higher promise or another operation in doubt. The promise
+ * matters because it is the only trace of a removal that found nothing.
  */
 export function decideRollForward(
   state: KeyState,
@@ -153,8 +172,13 @@ export function decideRollForward(
 }
 
 /**
- * D6, PRECOMMIT: "mark" = the drive records it. Only the newest fence counts: a later resolver may have seen this drive
- * without the mark, and may be rolling the operation back.
+ * D6, PRECOMMIT: decides whether the drive records a precommit of the operation `stamp`.
+ *
+ * Accept a precommit only under the newest fence. Race:
+ * 1. Resolver A's precommit is delayed.
+ * 2. Resolver B fences this drive, sees no precommit, and decides to roll back.
+ * 3. A's precommit arrives.
+ * Without this check, A could commit the operation while B rolls it back.
  */
 export function decidePrecommit(
   state: KeyState,
@@ -167,6 +191,7 @@ export function decidePrecommit(
 
 // ---- changes apply to the drive's own xl.meta, so drives need not agree on older versions
 
+/** The result of applying a change in memory. Nothing has been written yet. */
 export interface Applied {
   readonly kind: "applied";
   /** The new xl.meta; null = the key is removed. */
@@ -186,9 +211,11 @@ const NO_VERSIONS = { kind: "applied", meta: null, single: null, parsed: "absent
 const REMOVED_INLINE: Applied = { ...NO_VERSIONS, freedDirs: NO_DIRECTORIES, replacesDamaged: false };
 
 /**
- * Applies a change to the drive's own xl.meta. Null: the version that a delete or a patch names does not exist. A file
- * that cannot be decoded counts as empty, as in MinIO (docs/internals/format.md §8.1); `decideChange` says whether a
- * put may replace it.
+ * Applies a change to the drive's own xl.meta. Returns null if a removal or a patch names a version that does not
+ * exist. Throws FormatError if a version or xl.meta that the change needs cannot be decoded.
+ *
+ * A `current` file that cannot be read at all counts as empty, as in MinIO (docs/internals/format.md §8.1).
+ * `decideChange` says whether a put may replace such a file.
  */
 export function applyChange(current: Uint8Array | null, change: Change): Applied | null {
   if (current === null && change.kind === "put" && change.singleVersion !== undefined) {

@@ -25,7 +25,7 @@ import type { LogImages } from "../log/log-images.ts";
 import type { Overlay, OverlayEntry } from "../log/overlay.ts";
 import { stampOf } from "../xl-meta/xl-meta.ts";
 
-/** Half as many steps back take far longer than any read. */
+/** How many keys keep their `isRestored` flag (R3). Flagging half as many keys takes far longer than any read. */
 const RESTORED_MAX = 8192;
 const RECENT_MAX = 64;
 const RECENT_BYTES_MAX = 16 * 1024;

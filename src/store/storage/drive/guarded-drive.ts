@@ -56,7 +56,10 @@ const SHOWS_STATE: ReadonlySet<CallName> = new Set(["read", "fence", "readWithCh
 /** Calls that wait for the commit log. A frozen file system still serves the others from memory. */
 const LOGGED: ReadonlySet<string> = new Set<CallName>(["commit", "fence", "rollBack", "rollForward", "precommit"]);
 
-/** W3: the writer of a guessed removal has read one drive. It cannot know that its F must grow for this one. */
+/**
+ * W3: returns the error with which a rebuilding drive refuses a guessed removal, or null for any other commit. The
+ * writer has read only one drive, so it cannot know that F must grow for this drive (see `quorumsOfRemoval`).
+ */
 export function refusalDuringRebuild(endpoint: string, terms: CommitTerms): DriveError | null {
   return terms.leavesNothing === true ? new DriveError("Denied", `${endpoint} is being rebuilt`) : null;
 }

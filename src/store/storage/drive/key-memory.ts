@@ -1,11 +1,14 @@
 /**
- * KeyMemory: the per-key stamps (logical timestamps) that a drive remembers besides the xl.meta
- * (docs/internals/protocol.md, D7). Long-unused keys are evicted and summarized by one stamp, the floor: any of them
- * may have promised, fenced and accepted up to that stamp. This is volatile state; after a restart the commit log
- * restores it, and the checkpoint file restores the floor.
+ * KeyMemory holds the stamps that a drive remembers for each key besides the xl.meta (docs/internals/protocol.md, D7).
+ * Long-unused keys are evicted and summarized by one stamp, the floor: an evicted key may have promised, fenced and
+ * accepted any stamp up to the floor. After a restart, the commit log restores the keys, and the checkpoint file
+ * restores the floor.
  *
- * A key that is forgotten always shows a higher promise than before. A roll-forward changes a key without raising its
- * promise. Once that stamp is forgotten too, only the floor refuses a writer that read the key before the change.
+ * An evicted key must show a strictly higher promise than before. Race:
+ * 1. A writer reads the key's stamp and promise.
+ * 2. A resolver rolls a change forward, which does not raise the promise.
+ * 3. The drive evicts the key, and forgets the change's stamp.
+ * Without the higher floor, the writer's precondition would hold again although the key has changed.
  */
 import { Generations } from "#base/core/generations.ts";
 import type { Past, Stamp } from "./drive.ts";
@@ -15,10 +18,15 @@ const REMEMBERED_MAX = 2 * 16_384;
 const REMEMBERED_MIN = 4096;
 const ACCEPTED_MAX = 16;
 
+/** What a drive remembers of one key. */
 export interface Memory {
+  /** The stamp of the key's current state. */
   stamp: Stamp;
+  /** The drive refuses every COMMIT up to this stamp. */
   promised: Stamp;
+  /** The newest fence. */
   fenced: Stamp;
+  /** The highest stamp that was ever accepted, even if it was rolled back. */
   last: Stamp;
   /** Stamps that were accepted before `stamp`, the oldest first; null = none. */
   earlier: Stamp[] | null;
@@ -103,6 +111,7 @@ export class KeyMemory {
     return fresh;
   }
 
+  /** Records an accepted operation. `isForwarded` means that a resolver sent it, and not its writer. */
   accept(name: string, stamp: Stamp, isForwarded = false): void {
     const memory = this.of(name);
     if (isForwarded) memory.forwarded = later(memory.forwarded, stamp);
@@ -119,12 +128,14 @@ export class KeyMemory {
     this.promise(name, stamp);
   }
 
+  /** Raises the key's promise to at least `stamp`. */
   promise(name: string, stamp: Stamp): void {
     const memory = this.of(name);
     memory.promised = later(memory.promised, stamp);
     this.highest = later(this.highest, stamp);
   }
 
+  /** Records a fence, which is also a promise. */
   fence(name: string, stamp: Stamp): void {
     const memory = this.of(name);
     memory.fenced = later(memory.fenced, stamp);
