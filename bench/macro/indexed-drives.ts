@@ -10,13 +10,14 @@ import { indexRow } from "#store/storage/index/index-row.ts";
 import { KeyIndex } from "#store/storage/index/key-index.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { setVersion } from "../../test/support/set-version.ts";
 
 export const PREFIXES = 100;
 const ROWS_AT_ONCE = 8_192;
 
 function object(metaSys: ReadonlyMap<string, Uint8Array>): XlMeta {
   const meta = XlMeta.empty();
-  meta.setVersion({
+  setVersion(meta, {
     type: 1,
     versionId: "null",
     dataDir: "0b9a3d2e-4b2c-4d5e-8f60-718293a4b5c6",

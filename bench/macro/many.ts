@@ -8,6 +8,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
+import { setVersion } from "../../test/support/set-version.ts";
 import { type Call, Client, Payload, runLoad } from "./load.ts";
 import { type StartedServer, serve, usageOf } from "./server-process.ts";
 
@@ -144,7 +145,7 @@ function multiplyNewest(drives: readonly string[], key: string): void {
     const newest = decodeVersion(meta.versions[0]?.body as Uint8Array);
     const inline = meta.inlineData(newest.versionId);
     for (const [i, versionId] of ids.entries())
-      meta.setVersion({ ...newest, versionId, modTime: newest.modTime + BigInt(i + 1) }, inline);
+      setVersion(meta, { ...newest, versionId, modTime: newest.modTime + BigInt(i + 1) }, inline);
     writeFileSync(file, meta.encode());
     rmSync(join(drive, ".minio.sys/sherd/index.db"), { force: true });
   }

@@ -34,7 +34,7 @@ import { AdminError } from "./errors.ts";
 
 /** Limit for encrypted JSON: 256 KiB, and what encryption adds. */
 const SEALED_BYTES_MAX = 262_272;
-export const PLAIN_BYTES_MAX = 1024 * 1024;
+const PLAIN_BYTES_MAX = 1024 * 1024;
 
 /** Actions on buckets and objects are not among them: `AdminCall.rights` decides those, with the bucket's policy. */
 export type AdminAction = `admin:${string}` | `kms:${string}`;

@@ -80,7 +80,7 @@ export interface RunningKeyScan {
 }
 
 /** Facts that do not change while the server runs. */
-export interface ServerFacts {
+interface ServerFacts {
   readonly deploymentId: string;
   readonly region: string;
   /** host:port */

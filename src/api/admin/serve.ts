@@ -33,7 +33,7 @@ export interface AdminOptions extends ServingDeps {
   readonly describe: (error: unknown) => ErrorFacts;
 }
 
-export interface ErrorFacts {
+interface ErrorFacts {
   readonly code: string;
   readonly status: number;
   readonly message: string;

@@ -21,7 +21,7 @@ const BACKOFF = { firstMs: 250, maxMs: 4_000 };
  */
 const ATTEMPTS = { unknown: 6, known: 12 };
 
-export interface ConnectionOptions extends Expectation {
+interface ConnectionOptions extends Expectation {
   /** Files and folders of certificate authorities, besides those of the system and of the aliases' folder. */
   readonly trusted: readonly string[];
   /** Skips the verification of the certificate, for this machine's server on loopback. See `fetchTransport`. */

@@ -23,7 +23,7 @@ export interface PoolLayout {
   readonly resize?: ResizeRole;
 }
 
-export interface ResizeRole {
+interface ResizeRole {
   /** Its objects move out. Its set size is then a guess, which its drives correct. */
   readonly isSource: boolean;
   /** The resize has added it. The other pools are never formatted. */
@@ -170,12 +170,7 @@ function boundOf(bound: string): number | null {
  * Returns the size of the erasure sets. `leftmostCount` is the number of values of the leftmost ellipsis, or null
  * without ellipses.
  */
-export function setSizeOf(
-  total: number,
-  leftmostCount: number | null,
-  setDriveCount: number,
-  argument: string,
-): number {
+function setSizeOf(total: number, leftmostCount: number | null, setDriveCount: number, argument: string): number {
   const candidates: number[] = [];
   for (let size = SET_SIZE_MIN; size <= SET_SIZE_MAX; size++) if (total % size === 0) candidates.push(size);
   if (candidates.length === 0) {

@@ -4,7 +4,7 @@
  */
 import { EndpointsError } from "./endpoints.ts";
 
-export interface NodeHost {
+interface NodeHost {
   /** `HOST:PORT`, as messages and `--node` name it. */
   readonly name: string;
   /** Without the brackets of an IPv6 address. */

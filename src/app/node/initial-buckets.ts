@@ -8,7 +8,7 @@ import type { ObjectContext } from "#domain/object/context/context.ts";
 import { checkBucketName } from "#domain/object/context/names.ts";
 
 /** What anonymous callers may do, in the terms of `mc anonymous set`. */
-export type AnonymousAccess = "private" | "download" | "upload" | "public";
+type AnonymousAccess = "private" | "download" | "upload" | "public";
 
 export interface InitialBucket {
   readonly name: string;

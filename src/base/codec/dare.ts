@@ -12,7 +12,7 @@ import type { Codec } from "./native.ts";
 export type CipherName = "AES-256-GCM" | "ChaCha20-Poly1305";
 
 export const PACKAGE_BYTES = 64 * 1024;
-export const PACKAGE_OVERHEAD = 32;
+const PACKAGE_OVERHEAD = 32;
 export const SEALED_PACKAGE_BYTES = PACKAGE_BYTES + PACKAGE_OVERHEAD;
 const KEY_BYTES = 32;
 const NONCE_BYTES = 12;

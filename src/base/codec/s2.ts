@@ -5,7 +5,7 @@
  */
 
 export const S2_BLOCK_BYTES = 1024 * 1024;
-export const S2_BLOCK_BYTES_MAX = 4 * 1024 * 1024;
+const S2_BLOCK_BYTES_MAX = 4 * 1024 * 1024;
 /** Header, CRC, and the most that an incompressible block grows by. */
 export const S2_CHUNK_BYTES_MAX = 8 + S2_BLOCK_BYTES_MAX + S2_BLOCK_BYTES_MAX / 6 + 64;
 export const S2_STREAM_START = Uint8Array.from([0xff, 6, 0, 0, ...Buffer.from("S2sTwO")]);
@@ -19,7 +19,7 @@ const PADDING = 0xfe;
 
 const CRC_BYTES = 4;
 /** Encrypted streams are padded to a multiple of this, so that their size reveals less. */
-export const PADDED_TO = 256;
+const PADDED_TO = 256;
 
 export type S2Chunk =
   | {

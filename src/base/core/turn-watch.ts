@@ -6,13 +6,13 @@
  * Times are in milliseconds.
  */
 
-export const LONG_MS = 50;
+const LONG_MS = 50;
 /** Tick interval. A turn may be overestimated by this much. */
 const TICK_MS = 10;
 /** The timer stops after this many ticks without work, so that an idle server sleeps. */
 const IDLE_TICKS = 2;
 /** The cause that is reported when the thread did not get the processor. */
-export const MACHINE = "machine";
+const MACHINE = "machine";
 
 export interface WatchDeps {
   elapsedMs(): number;

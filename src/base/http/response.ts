@@ -64,7 +64,7 @@ export function headerValue(text: string): string {
 }
 
 /** Thrown by the sink of `HttpResponder.stream`. The writer must then release all memory that it holds. */
-export class Preempted extends Error {}
+class Preempted extends Error {}
 
 export interface ResponseRules {
   readonly bodyIdleMs: number;

@@ -5,7 +5,7 @@
 import { excerptOf } from "#base/core/formats/excerpt.ts";
 import type { Clock } from "#base/sys/clock.ts";
 
-export type LogLevel = "debug" | "info" | "warn" | "error";
+type LogLevel = "debug" | "info" | "warn" | "error";
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 export interface Log {

@@ -65,7 +65,7 @@ export interface RemoteDeps {
 }
 
 /** A bucket or an object, or a path outside of S3 such as that of the admin API. */
-export type Resource = { readonly bucket: string; readonly key?: string } | { readonly path: string };
+type Resource = { readonly bucket: string; readonly key?: string } | { readonly path: string };
 
 export type RemoteRequest = Resource & {
   readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";

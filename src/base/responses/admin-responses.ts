@@ -14,12 +14,7 @@ import type { SettingResponses } from "./settings.ts";
 import type { SiteResponses } from "./sites.ts";
 
 /** Of a response that is a stream, it has the shape of one line. */
-export interface AdminResponses
-  extends BucketResponses,
-    IdentityResponses,
-    ServerResponses,
-    SettingResponses,
-    SiteResponses {
+interface AdminResponses extends BucketResponses, IdentityResponses, ServerResponses, SettingResponses, SiteResponses {
   "GET trace": TraceRecord;
   "GET log": LogRecord;
   "GET sherd/summary": StatusSummary | Pick<StatusSummary, "state">;

@@ -63,7 +63,7 @@ export interface BucketInfo {
 /** In bytes. `size` is the newer name of `quota`. */
 export type Quota = { quota?: number; size?: number; quotatype?: string };
 
-export type TierBackend = Partial<Record<"Endpoint" | "Bucket" | "Prefix" | "AccessKey", string>>;
+type TierBackend = Partial<Record<"Endpoint" | "Bucket" | "Prefix" | "AccessKey", string>>;
 export type Tier = { Name: string; Type: string | undefined } & Partial<
   Record<"S3" | "MinIO" | "Azure" | "GCS", TierBackend>
 >;

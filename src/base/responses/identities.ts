@@ -37,7 +37,7 @@ export interface UserInfo {
 
 export type Revision = { document: unknown; replacedMs: number; replacedBy: string };
 
-export interface PolicyEntities {
+interface PolicyEntities {
   readonly userMappings?: readonly { user: string; policies: Names }[] | undefined;
   readonly groupMappings?: readonly { group: string; policies: Names }[] | undefined;
   readonly policyMappings?: readonly { policy: string; users: Names; groups: Names }[] | undefined;

@@ -76,7 +76,7 @@ export const LOST_PAGE = z.object({
 export type LostVersion = z.infer<typeof LOST_PAGE>["versions"][number];
 
 type Version = { bucket: string; key: string; versionId: string };
-export type QuarantineRow = Version & { id: string; movedMs: number; drives: readonly string[] };
+type QuarantineRow = Version & { id: string; movedMs: number; drives: readonly string[] };
 
 export type HealStart = { clientToken: string };
 export type HealProgress = { Summary: string; Detail?: string; Items: HealResult[] | null };

@@ -20,7 +20,7 @@ export interface Site {
 }
 
 /** It comes with a 200 also if the change has reached only some sites. Only MinIO has `initialSyncErrorMessage`. */
-export type SiteChange = { status: string; errorDetail?: string | undefined; initialSyncErrorMessage?: string };
+type SiteChange = { status: string; errorDetail?: string | undefined; initialSyncErrorMessage?: string };
 
 /** Subject → id of a site → what it has, and in what it differs. */
 type Differences = Partial<

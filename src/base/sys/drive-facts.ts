@@ -76,7 +76,7 @@ function hasOpenBuckets(path: string): boolean {
 const FORMAT = ".minio.sys/format.json";
 
 /** Returns why this process cannot use the directory as a drive, or null if it can. */
-export function driveProblem(path: string): string | null {
+function driveProblem(path: string): string | null {
   const statCode = codeOf(() => {
     if (!statSync(path).isDirectory()) throw Object.assign(new Error("a file"), { code: "ENOTDIR" });
   });

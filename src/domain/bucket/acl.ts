@@ -6,9 +6,9 @@
 export const PERMISSIONS = ["FULL_CONTROL", "READ", "WRITE", "READ_ACP", "WRITE_ACP"] as const;
 export type Permission = (typeof PERMISSIONS)[number];
 
-export const ALL_USERS = "http://acs.amazonaws.com/groups/global/AllUsers";
-export const AUTHENTICATED_USERS = "http://acs.amazonaws.com/groups/global/AuthenticatedUsers";
-export const LOG_DELIVERY = "http://acs.amazonaws.com/groups/s3/LogDelivery";
+const ALL_USERS = "http://acs.amazonaws.com/groups/global/AllUsers";
+const AUTHENTICATED_USERS = "http://acs.amazonaws.com/groups/global/AuthenticatedUsers";
+const LOG_DELIVERY = "http://acs.amazonaws.com/groups/s3/LogDelivery";
 export const GROUPS: readonly string[] = [ALL_USERS, AUTHENTICATED_USERS, LOG_DELIVERY];
 /** The owner of objects from anonymous callers, as on AWS. */
 export const ANONYMOUS_ID = "65a011a29cdf8ec533ec3d1ccaae921c";

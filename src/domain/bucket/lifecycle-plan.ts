@@ -22,7 +22,7 @@ export interface PlannedVersion {
   readonly storageClass?: string;
 }
 
-export type StepAction =
+type StepAction =
   /** Does what a DELETE without a version id does. */
   | "expire"
   | "remove-noncurrent"

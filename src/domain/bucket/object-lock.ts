@@ -62,7 +62,7 @@ export function isProtected(metadata: ReadonlyMap<string, string>, nowMs: number
 
 // ---- the bucket's configuration
 
-export interface DefaultRetention {
+interface DefaultRetention {
   readonly mode: Retention["mode"];
   readonly days: number;
   readonly years: number;

@@ -41,7 +41,7 @@ const STORED = z.object({
   documents: z.record(z.string(), z.string()),
   counterparts: z.record(z.string(), z.array(Time).readonly()).optional(),
 });
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "buckets/<bucket>/.sherd-documents.json",
   version: 1,
   schema: STORED,

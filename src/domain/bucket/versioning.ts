@@ -17,7 +17,7 @@ import { storedDocument } from "./stored-document.ts";
 
 const EXCLUDED_MAX = 10;
 
-export type VersioningStatus = "" | "Enabled" | "Suspended";
+type VersioningStatus = "" | "Enabled" | "Suspended";
 
 export interface Versioning {
   readonly status: VersioningStatus;

@@ -31,7 +31,7 @@ export function addLdapReview(jobs: JobTable, iam: IamStore, ldap: LdapDirectory
 }
 
 /** The login name of the LDAP user to whom a key belongs, or "". */
-export function ldapNameOf(key: StoredIdentity): string {
+function ldapNameOf(key: StoredIdentity): string {
   const name = claimsOf(key)["ldapUsername"];
   return typeof name === "string" ? name : "";
 }

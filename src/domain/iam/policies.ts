@@ -168,7 +168,7 @@ function requireTarget(iam: IamWriter, state: IamState, { kind, name }: PolicyHo
 }
 
 /** Throws IamError with NoSuchPolicy unless every named policy exists. */
-export function requirePolicies(state: IamState, names: readonly string[]): void {
+function requirePolicies(state: IamState, names: readonly string[]): void {
   for (const name of names) {
     if (!state.policies.has(name)) throw new IamError("NoSuchPolicy", "The canned policy does not exist.");
   }

@@ -16,7 +16,7 @@ const REVISION = z.object({
 });
 export type PolicyRevision = z.output<typeof REVISION>;
 
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "config/sherd-history/policies/<hash>.json",
   version: 1,
   schema: z.object({ entries: z.array(REVISION) }),

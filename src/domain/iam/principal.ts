@@ -9,7 +9,7 @@ import { ACCOUNT_NUMBER } from "./policy/account.ts";
 import type { Policy } from "./policy/policy.ts";
 import type { ShortLink } from "./shared-link.ts";
 
-export type PrincipalKind = "anonymous" | "root" | "user" | "service-account" | "sts";
+type PrincipalKind = "anonymous" | "root" | "user" | "service-account" | "sts";
 
 export interface Principal {
   /** "" for anonymous callers. */

@@ -136,7 +136,7 @@ function typeOf(algorithm: ChecksumName | null, requested: ChecksumType | null):
 }
 
 /** Returns an upload in progress. Throws NoSuchUpload. */
-export async function uploadOf(
+async function uploadOf(
   ctx: ObjectContext,
   target: ObjectTarget & { readonly uploadId: string },
 ): Promise<UploadState> {
@@ -392,7 +392,7 @@ async function partsAfter(
   return parts;
 }
 
-export function partInfo(part: UploadPart, algorithm: ChecksumName | null): PartInfo {
+function partInfo(part: UploadPart, algorithm: ChecksumName | null): PartInfo {
   const value = algorithm === null ? undefined : part.checksums.get(algorithm);
   return {
     partNumber: part.number,

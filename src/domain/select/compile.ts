@@ -8,7 +8,7 @@ import { SelectError } from "./values/errors.ts";
 import type { Columns, Evaluate } from "./values/row.ts";
 import type { Expression, SelectStatement } from "./values/statement.ts";
 
-export interface OutputColumn {
+interface OutputColumn {
   readonly name: string;
   readonly evaluate: Evaluate;
 }

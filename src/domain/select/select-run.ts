@@ -14,18 +14,18 @@ import { ANY_COLUMNS, type Columns, CsvColumns, InputRow, JsonColumns } from "./
 import type { SelectStatement } from "./values/statement.ts";
 import { detached } from "./values/value.ts";
 
-export interface CsvSource {
+interface CsvSource {
   readonly kind: "csv";
   readonly header: "USE" | "IGNORE" | "NONE";
   readonly csv: CsvInput;
 }
 
-export interface JsonSource {
+interface JsonSource {
   readonly kind: "json";
   readonly type: "LINES" | "DOCUMENT";
 }
 
-export interface ParquetSource {
+interface ParquetSource {
   readonly kind: "parquet";
 }
 

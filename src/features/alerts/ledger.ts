@@ -32,7 +32,7 @@ export const ENTRIES = z.array(
 );
 export type LedgerEntry = z.infer<typeof ENTRIES>[number];
 
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: PATH,
   version: 1,
   schema: z.object({ entries: ENTRIES }),

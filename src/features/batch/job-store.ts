@@ -11,7 +11,7 @@ export const JOB_FOLDER = "config/sherd-batch/";
 const ID = /^[a-z]+-[0-9A-Za-z]{22}:0$/;
 
 const count = z.number().default(0);
-export const COUNTS = z.object({
+const COUNTS = z.object({
   objects: count,
   objectsFailed: count,
   deleteMarkers: count,
@@ -61,7 +61,7 @@ const RECORD = z.object({
 });
 export type JobRecord = z.infer<typeof RECORD>;
 
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "config/sherd-batch/<job>.json",
   version: 1,
   schema: RECORD,

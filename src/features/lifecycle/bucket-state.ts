@@ -28,7 +28,7 @@ const STATE = z.object({
 });
 export type BucketState = z.infer<typeof STATE>;
 
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "config/sherd-lifecycle/<bucket>.json",
   version: 1,
   schema: STATE,

@@ -13,7 +13,7 @@ export interface LifecycleTotals {
 }
 
 /** The last complete pass of a bucket. */
-export interface LastPassFacts {
+interface LastPassFacts {
   readonly bucket: string;
   readonly endedMs: number | null;
   readonly isDryRun: boolean;

@@ -30,7 +30,7 @@ export type Scan = z.infer<typeof Scan>;
 
 const STORED = z.object({ created: z.string(), scans: z.array(Scan) });
 /** Losing it only repeats the backfill. */
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "buckets/<bucket>/.sherd-replication.json",
   version: 1,
   schema: STORED,

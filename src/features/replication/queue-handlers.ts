@@ -177,7 +177,7 @@ export class OutboxHandler implements QueueHandler {
 }
 
 /** Removes a tombstone that no target waits for, unless a purge has arrived since `graceEndNs`. */
-export function removeTombstone(context: KeyContext, versionId: string, graceEndNs: bigint | null): Promise<boolean> {
+function removeTombstone(context: KeyContext, versionId: string, graceEndNs: bigint | null): Promise<boolean> {
   return changeVersion(context, versionId, (version) => {
     const purgedNs = timeOf(version.metaSys, PURGE_TIME_KEY) ?? 0n;
     const isOver = version.isPurged && !hasOutstanding(version) && purgedNs <= (graceEndNs ?? purgedNs);

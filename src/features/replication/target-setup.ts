@@ -51,7 +51,7 @@ function nullIfNoBucket(error: unknown): null {
 }
 
 /** What a rule selects. The fields are those of `ReplicationRule`. */
-export interface RuleChoices {
+interface RuleChoices {
   readonly prefix: string;
   readonly existingObjects: boolean;
   readonly deleteMarkers: boolean;

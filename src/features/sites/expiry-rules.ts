@@ -21,7 +21,7 @@ import { storedDocument } from "#domain/bucket/stored-document.ts";
 import type { FieldValues } from "./bucket-fields.ts";
 
 /** Set while a site replicates expiry rules. It tells a site that has stopped from one that has removed them. */
-export const EXPIRY_ON = "expiry";
+const EXPIRY_ON = "expiry";
 /** Followed by the id of a rule. */
 export const RULE_PREFIX = "expiry/";
 /** Set while the rules wait for their dry run (bucket/lifecycle-start.ts). They then wait on every site. */

@@ -19,7 +19,7 @@ export const FormerGroups = z.object({
 });
 export type FormerGroups = z.infer<typeof FormerGroups>;
 
-export const DOCUMENT = documentType({ name: PATH, version: 1, schema: FormerGroups, ifDamaged: "throw" });
+const DOCUMENT = documentType({ name: PATH, version: 1, schema: FormerGroups, ifDamaged: "throw" });
 
 /** Null if the site has never had to note a group. */
 export function readFormerGroups(documents: ConfigDocuments): Promise<FormerGroups | null> {

@@ -24,7 +24,7 @@ const SHARD = z.object({
   subjects: z.array(z.tuple([z.string(), SubjectState])),
 });
 /** A damaged shard must not count as empty: its subjects would look new, and override later changes elsewhere. */
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "config/sherd-sites/ledger/<shard>.json",
   version: 1,
   schema: SHARD,

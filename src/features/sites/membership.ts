@@ -71,7 +71,7 @@ const Stored = z.object({
 });
 export type StoredMembership = z.infer<typeof Stored>;
 
-export const DOCUMENT = documentType({ name: MEMBERSHIP_PATH, version: 1, schema: Stored, ifDamaged: "throw" });
+const DOCUMENT = documentType({ name: MEMBERSHIP_PATH, version: 1, schema: Stored, ifDamaged: "throw" });
 
 /**
  * Merges two lists of one group. The removals of both count: a site that is being removed could otherwise stay, by

@@ -16,7 +16,7 @@ import { Membership, PairSecrets } from "./membership.ts";
 import { type RecordValues, type RemoteRecords, SUBJECTS_AT_ONCE } from "./record-sync.ts";
 import { SHARDS, SubjectState, type Subjects } from "./records.ts";
 
-export const PEER_PATH = "site-replication/sherd";
+const PEER_PATH = "site-replication/sherd";
 const TIMEOUT_MS = 15_000;
 /**
  * For the calls of a join, which are encrypted with root's password. The callee runs Argon2 twice for each call, which

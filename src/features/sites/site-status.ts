@@ -26,7 +26,7 @@ const NO_HASHES: Hashes = new Map();
 
 export type SiteReport = ResponseOf<"report">;
 
-export interface SiteView {
+interface SiteView {
   readonly site: Site;
   /** Null if the site did not respond. */
   readonly report: SiteReport | null;

@@ -22,7 +22,7 @@ const RECORD = z.discriminatedUnion("kind", [
 ]);
 export type JournalRecord = z.infer<typeof RECORD>;
 
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "config/sherd-tier-journal/<0-f>/<hash>.json",
   version: 1,
   schema: RECORD,

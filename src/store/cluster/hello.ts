@@ -11,7 +11,7 @@ import { WRITE_PROGRESS, type WriteProgress } from "#store/storage/drive/stall-d
 import { DRIVE_STATES } from "./wire/drive-error-shape.ts";
 import { bytes, count, flag, list, mapOf, oneOf, optional, record, type Shape, text } from "./wire/shape.ts";
 
-export interface DriveStatus {
+interface DriveStatus {
   readonly id: string;
   readonly endpoint: string;
   readonly state: DriveState;

@@ -28,7 +28,6 @@ import {
   proved,
 } from "./proof.ts";
 import { type OpenHost, Tunnel, tunnelRequest } from "./relay.ts";
-import type { RemoteNode } from "./remote-node.ts";
 import type { FramingOptions } from "./wire/framed-connection.ts";
 
 const DIAL_MS = 5_000;
@@ -169,12 +168,6 @@ export function isIncompatible(error: Error): boolean {
 
 /** The two connections to a node, after their handshakes, and the version that those have agreed. */
 export type ConnectionPair = readonly [calls: Connection, data: Connection, wireVersion?: number];
-
-/** Connects a node that has no connection now. */
-export async function dialNode(node: RemoteNode, target: UpgradeTarget, options: DialOptions): Promise<Outcome<void>> {
-  const pair = await dialPair(target, options);
-  return pair.ok ? await node.attach(...pair.value) : pair;
-}
 
 /** Opens both connections to the node at `target`, or through that node to the host named `beyond`. */
 export async function dialPair(

@@ -63,7 +63,7 @@ const OTHER_SECRET = "cluster secret mismatch";
 export const NO_RESPONSE = "no response to the handshake";
 /** Neither is a fault of the peer. The kernel picks the process that accepts a connection to a shared port. */
 export const OTHER_PROCESS = "other processes of the node respond, but not this one";
-export const NO_SUCH_PROCESS = "the node no longer runs this process";
+const NO_SUCH_PROCESS = "the node no longer runs this process";
 
 export interface ClusterKey {
   readonly bytes: Uint8Array;

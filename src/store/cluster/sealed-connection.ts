@@ -19,7 +19,7 @@ const RECORDS_PER_KEY = 2 ** 20;
 const NO_BYTES = new Uint8Array(0);
 
 /** One direction of a connection. It counts its records. Offsets and sizes are in bytes. */
-export interface RecordCipher {
+interface RecordCipher {
   /** Writes a whole record, made of `bytes` bytes of `plain` from offset `from`, to `out` at offset `at`. */
   seal(plain: Uint8Array, from: number, bytes: number, out: Uint8Array, at: number): void;
   /** Decrypts `bytes` bytes at offset `at` in place; the tag follows them. Returns false if they are not authentic. */

@@ -34,7 +34,7 @@ const RECORD = z.object({
 });
 export type LostRecord = z.infer<typeof RECORD>;
 
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "sherd/lost/<0-f>/<name>",
   version: 1,
   schema: RECORD,

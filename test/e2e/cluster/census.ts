@@ -1,12 +1,13 @@
 /** Queries each drive for its state of some keys, as a node would. Unlike a GET, this triggers no read repair. */
 
 import type { UpgradeTarget } from "#base/http/upgrade.ts";
-import { type DialOptions, dialNode, isSilence } from "#store/cluster/node-connections.ts";
+import { type DialOptions, isSilence } from "#store/cluster/node-connections.ts";
 import { clusterKey } from "#store/cluster/proof.ts";
 import { RemoteNode } from "#store/cluster/remote-node.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
+import { dialNode } from "../../support/dial-node.ts";
 import type { NodeProcesses } from "../../support/node-processes.ts";
 import { SECRET, USER } from "../../support/server-process.ts";
 import { waitFor } from "../../support/wait-for.ts";

@@ -6,6 +6,7 @@ import { danglingVersions } from "#store/erasure/repair/inspect-key.ts";
 import { quarantineVersions, replaceOn } from "#store/erasure/repair/quarantine-version.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
+import { setVersion } from "../../support/set-version.ts";
 import { DELAYED, key, LOST, PATH, Race, REFUSED } from "./race.ts";
 
 /** A second call undoes the first. */
@@ -103,7 +104,7 @@ test("versions that share a data directory each keep it in quarantine", async ()
   const { meta: bytes, stamp: prior } = present((await time.finish(readKey(set, PATH, true))).states[0], "a state");
   const shared = XlMeta.decode(present(bytes, "its xl.meta"));
   const original = decodedVersion(present(shared.find("null"), "the version"));
-  shared.setVersion({ ...original, versionId: set.resources.rng.uuid() });
+  setVersion(shared, { ...original, versionId: set.resources.rng.uuid() });
   for (const [position, drive] of set.drives.entries()) {
     const meta = position === 0 ? shared : XlMeta.empty();
     await time.finish(replaceOn(set, present(drive, "a drive"), PATH, { prior, meta, op: "", dataDirs: [] }));

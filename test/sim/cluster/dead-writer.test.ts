@@ -9,6 +9,7 @@ import type { Drive } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { TRANSITION_STATUS_KEY } from "#store/storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, decodeVersion, type ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
+import { setVersion } from "../../support/set-version.ts";
 import { expireVersions, getBytes, putBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { DELAYED, key, PATH, Race, REFUSED } from "./race.ts";
@@ -57,7 +58,7 @@ async function editOnDrives(at: Race, edit: (old: ObjectVersion) => AnyVersion):
   const terms = { stamp: at.set(1).resources.stamps.above(0n), prior: null, settles: [] };
   for (const drive of at.set(1).drives as Drive[]) {
     const meta = XlMeta.empty();
-    meta.setVersion(edit(await versionOn(at, drive)));
+    setVersion(meta, edit(await versionOn(at, drive)));
     await at.all.time.finish(drive.commit(PATH, { kind: "replace", meta: meta.encode(), op: "", dataDirs: [] }, terms));
   }
 }

@@ -10,6 +10,7 @@ import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { parseXlJson } from "#store/storage/xl-meta/xl-meta-legacy.ts";
 import type { ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
+import { setVersion } from "../../support/set-version.ts";
 import { codec, type ManagedStore, managedStore } from "../managed-store.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, getBytes, putBytes, tagKey } from "../simulated-store.ts";
@@ -35,7 +36,7 @@ async function putLegacy({ pools, set }: ManagedStore): Promise<string> {
     const parts = [{ number: 1, size: CONTENT.length, actualSize: CONTENT.length }];
     const json = { version: "1.0.1", format: "xl", stat, erasure, meta: { etag: "e" }, parts, dataDir };
     const meta = XlMeta.empty();
-    meta.setVersion(parseXlJson(Buffer.from(JSON.stringify(json))));
+    setVersion(meta, parseXlJson(Buffer.from(JSON.stringify(json))));
     const [drive, stamp] = [set.drives[position] as Drive, highest + 1n];
     await drive.commit(
       KEY,

@@ -59,7 +59,7 @@ export function forAnyRegion(options: AuthOptions): AuthOptions {
 }
 
 /** How the body is framed and verified. */
-export type PayloadMode =
+type PayloadMode =
   /** `sha256` is in hex. If it is null, the body is not checked. */
   | { readonly kind: "plain"; readonly sha256: string | null }
   | { readonly kind: "chunked"; readonly signed: ChunkSigner | null; readonly trailer: boolean };
@@ -71,7 +71,7 @@ export interface ChunkSigner {
   readonly seed: string;
 }
 
-export type AuthType = "" | "REST-HEADER" | "REST-QUERY-STRING" | "POST";
+type AuthType = "" | "REST-HEADER" | "REST-QUERY-STRING" | "POST";
 
 export interface Identity {
   /** The caller at the time the request headers arrived. `call.access` has the current one. */
@@ -605,7 +605,7 @@ function valueIn(query: Query, name: string): string | undefined {
 }
 
 /** Throws unless a temporary key comes with its session token and any other key without one. */
-export function requireSessionToken({ sessionToken }: FoundIdentity, given: string | undefined): void {
+function requireSessionToken({ sessionToken }: FoundIdentity, given: string | undefined): void {
   if (sessionToken === null && given === undefined) return;
 
   const wanted = Buffer.from(sessionToken ?? "");

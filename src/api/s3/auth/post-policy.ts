@@ -26,7 +26,7 @@ interface Condition {
   readonly value: string;
 }
 
-export interface SizeRange {
+interface SizeRange {
   readonly min: number;
   readonly max: number;
 }

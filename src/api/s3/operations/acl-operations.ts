@@ -68,7 +68,7 @@ export async function putBucketAcl(call: Call): Promise<S3Reply> {
 }
 
 /** Returns the ACL as it is stored. Empty means the default, a private ACL. */
-export function bucketAclDocument(acl: Acl): Uint8Array {
+function bucketAclDocument(acl: Acl): Uint8Array {
   return isPrivate(acl) ? new Uint8Array(0) : encodeAcl(acl);
 }
 

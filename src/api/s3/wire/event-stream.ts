@@ -9,9 +9,9 @@ const PRELUDE_BYTES = 12;
 const CRC_BYTES = 4;
 const TYPE_STRING = 7;
 
-export type EventHeaders = readonly (readonly [name: string, value: string])[];
+type EventHeaders = readonly (readonly [name: string, value: string])[];
 
-export function eventFrame(headers: EventHeaders, payload: Uint8Array): Uint8Array {
+function eventFrame(headers: EventHeaders, payload: Uint8Array): Uint8Array {
   const encoded = headers.map(([name, value]) => [Buffer.from(name), Buffer.from(value)] as const);
   const headersBytes = encoded.reduce((sum, [name, value]) => sum + 1 + name.length + 3 + value.length, 0);
   const frame = Buffer.allocUnsafe(PRELUDE_BYTES + headersBytes + payload.length + CRC_BYTES);

@@ -15,7 +15,7 @@ import {
 } from "#base/core/formats/xml.ts";
 import { WireError } from "./wire-error.ts";
 
-export const S3_NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/";
+const S3_NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/";
 export const XML_DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n';
 const PIECE_CHARACTERS = 32 * 1024;
 

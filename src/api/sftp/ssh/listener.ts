@@ -61,7 +61,7 @@ export interface SftpHandler {
   close(): Promise<void>;
 }
 
-export type Proof =
+type Proof =
   | { readonly password: string }
   /** The client has signed `signed` with the key of its certificate. All three are in base64. */
   | { readonly certificate: string; readonly signed: string; readonly signature: string };

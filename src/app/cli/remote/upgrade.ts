@@ -20,7 +20,7 @@ export const upgrade =
     return 0;
   };
 
-export function upgradeText(facts: LevelFacts): string {
+function upgradeText(facts: LevelFacts): string {
   const columns = Math.max(...facts.nodes.map(({ name }) => name.length));
   const rows = facts.nodes.map(({ name, report }) => `${name.padEnd(columns)}  ${reportText(report)}`);
 

@@ -21,7 +21,7 @@ export type KeyRecord = z.infer<typeof RECORD>;
 
 const RECORDS = z.object({ keys: z.array(RECORD) });
 
-export const DOCUMENT = documentType({ name: PATH, version: 1, schema: RECORDS, ifDamaged: "empty" });
+const DOCUMENT = documentType({ name: PATH, version: 1, schema: RECORDS, ifDamaged: "empty" });
 
 /** Returns the document of a store. */
 export function keyRecordsOf(store: Store): StoredDocument<z.infer<typeof RECORDS>> {

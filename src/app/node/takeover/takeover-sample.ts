@@ -6,7 +6,7 @@ import { FormatError } from "#base/core/format-error.ts";
 import { type KeyBinding, KMS_KEY_ID } from "#domain/object/context/object-key.ts";
 import { type PeekedObject, peekObject, type ReadOnlyFiles } from "#store/erasure/read/peek-document.ts";
 
-export interface EncryptedObject {
+interface EncryptedObject {
   readonly place: KeyBinding;
   readonly metaSys: ReadonlyMap<string, Uint8Array>;
 }

@@ -7,13 +7,13 @@
 /** The archive cannot be read. The message is a clause that says why. */
 export class ZipError extends Error {}
 
-export const END_BYTES = 22;
+const END_BYTES = 22;
 const LOCATOR_BYTES = 20;
 export const ZIP64_END_BYTES = 56;
 /** Length of the end record, the longest comment, and the zip64 locator before them. */
 export const TAIL_BYTES_MAX = END_BYTES + 65_535 + LOCATOR_BYTES;
 /** The same limit as in MinIO. */
-export const DIRECTORY_BYTES_MAX = 100 * 1024 * 1024;
+const DIRECTORY_BYTES_MAX = 100 * 1024 * 1024;
 export const LOCAL_HEADER_BYTES = 30;
 const RECORD_BYTES = 46;
 

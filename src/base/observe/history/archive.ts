@@ -31,7 +31,7 @@ export type Point = readonly [timeMs: number, sample: HistorySample];
 const CHUNK = z.object({ names: z.array(z.string()), rows: z.array(z.array(z.number().nullable())) });
 type Chunk = z.infer<typeof CHUNK>;
 
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "config/sherd-history/<node>/<step>-<number>.json",
   version: 1,
   schema: CHUNK,

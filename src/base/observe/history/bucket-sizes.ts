@@ -15,7 +15,7 @@ const READS_AT_ONCE = 4;
 const SNAPSHOT = z.object({ day: z.number(), timeMs: z.number(), sizes: z.array(z.tuple([z.string(), z.number()])) });
 type Snapshot = z.output<typeof SNAPSHOT>;
 
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "config/sherd-history/buckets/<number>.json",
   version: 1,
   schema: SNAPSHOT,

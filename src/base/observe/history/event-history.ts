@@ -30,7 +30,7 @@ const EVENTS = z.array(
   }),
 );
 const RECENT = new RpcTopic(PEER_TOPIC.recentEvents, { request: z.object({}), response: EVENTS });
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "config/sherd-history/<node>/events.json",
   version: 1,
   schema: z.object({ entries: EVENTS }),

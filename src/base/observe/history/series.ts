@@ -4,7 +4,7 @@
  * Series → how the values of several nodes are combined. Counts and bytes of requests are per second. `usedBytes` and
  * `usableBytes` describe the whole store, so every node records the same value.
  */
-export const SERIES = {
+const SERIES = {
   requests: "sum",
   reads: "sum",
   writes: "sum",

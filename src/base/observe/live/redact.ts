@@ -3,7 +3,7 @@
  * identify the caller and grant nothing.
  */
 
-export const REDACTED = "*REDACTED*";
+const REDACTED = "*REDACTED*";
 
 /**
  * Matches by kind, not by a list of names, so that headers added by proxies are covered too. In the console's URLs, `t`

@@ -45,7 +45,7 @@ export interface ClientPair {
   readonly key: string;
 }
 
-export interface HttpRequestOptions {
+interface HttpRequestOptions {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | URLSearchParams;
 }

@@ -40,7 +40,7 @@ export interface LdapOptions {
   readonly groupFilter: string;
 }
 
-export interface LdapUser {
+interface LdapUser {
   /** The distinguished name as the server spells it. */
   readonly dn: string;
   readonly groups: readonly string[];

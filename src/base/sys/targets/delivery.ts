@@ -27,7 +27,7 @@ const TICKET_BYTES = 80;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** The failed attempts to deliver one entry. */
-export interface Attempts {
+interface Attempts {
   readonly failures: number;
   /** Whether the target has responded to the last attempt, and is not overloaded. The entry may be the cause. */
   readonly isRejected: boolean;

@@ -3,7 +3,7 @@ import { proxyOptions } from "../net/proxy.ts";
 import { type ConnectOptions, splitCredentials, tlsOptions } from "./connection.ts";
 import { discardBody, rejection } from "./webhook.ts";
 
-export interface SinkOptions extends Omit<ConnectOptions, "hash" | "onBroken"> {
+interface SinkOptions extends Omit<ConnectOptions, "hash" | "onBroken"> {
   /** Sent with every HTTP request. */
   readonly headers: Readonly<Record<string, string>>;
 }

@@ -66,7 +66,7 @@ export function postgresAddress(text: string): string {
 }
 
 /** Returns the parameters by libpq's keywords. Throws without quoting the text, which has a password. */
-export function parseConnectionString(text: string): Map<string, string> {
+function parseConnectionString(text: string): Map<string, string> {
   const invalid = new Error("connection_string is neither a list of keyword=value nor a postgres:// URL");
   if (/^postgres(?:ql)?:\/\//.test(text)) {
     const url = URL.parse(text);

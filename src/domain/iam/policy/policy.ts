@@ -26,7 +26,7 @@ const REMARKS = /^(?:sid|id|_?comment|description)$/i;
 export type PolicyKind = "identity" | "resource";
 
 /** Matches what is in the list, or, if negated, everything else. */
-export interface Patterns<T> {
+interface Patterns<T> {
   readonly list: readonly T[];
   readonly negated: boolean;
 }

@@ -13,7 +13,7 @@ import type { ListedVersion, StoredVersion } from "#store/erasure/store.ts";
 import type { UserRights } from "./user-rights.ts";
 
 /** Digests to compute, as flags of codec.h. */
-export type DigestFlags = number;
+type DigestFlags = number;
 export type Digests = DigestResult;
 
 export type ChecksumName = Algorithm;

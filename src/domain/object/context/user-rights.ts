@@ -25,7 +25,7 @@ export interface EqualRequest {
   readonly headers?: RequestHeaders;
 }
 
-export type RequestedObject =
+type RequestedObject =
   /** This version, by its id. Policies see its tags and its ACL. */
   | { readonly kind: "version"; readonly key: string; readonly version: StoredVersion }
   /** A request for each version of the key, or of every key with this prefix. All of them must be allowed. */

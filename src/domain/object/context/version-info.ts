@@ -139,7 +139,7 @@ function checksumRecord(
 }
 
 /** Whether a version is encrypted, by any method. */
-export function isEncrypted(version: Pick<StoredVersion, "metaSys">): boolean {
+function isEncrypted(version: Pick<StoredVersion, "metaSys">): boolean {
   for (const name of version.metaSys.keys()) if (name.toLowerCase().startsWith(ENCRYPTION_PREFIX)) return true;
   return false;
 }

@@ -4,7 +4,7 @@
 import { resultTooLong } from "../values/errors.ts";
 import { csvText, jsonObject, RECORD_CHARACTERS_MAX, type Value } from "../values/value.ts";
 
-export interface CsvOutput {
+interface CsvOutput {
   readonly kind: "csv";
   readonly recordDelimiter: string;
   readonly fieldDelimiter: string;
@@ -14,7 +14,7 @@ export interface CsvOutput {
   readonly quoteAlways: boolean;
 }
 
-export interface JsonOutput {
+interface JsonOutput {
   readonly kind: "json";
   readonly recordDelimiter: string;
 }

@@ -5,7 +5,7 @@
  */
 import { SelectError } from "../values/errors.ts";
 
-export type TokenKind = "name" | "quoted" | "string" | "number" | "ion" | "symbol" | "end";
+type TokenKind = "name" | "quoted" | "string" | "number" | "ion" | "symbol" | "end";
 
 export interface Token {
   readonly kind: TokenKind;
@@ -18,7 +18,7 @@ export interface Token {
 }
 
 /** AWS's limit. */
-export const EXPRESSION_BYTES_MAX = 256 * 1024;
+const EXPRESSION_BYTES_MAX = 256 * 1024;
 const SYMBOLS_OF_TWO = new Set(["<=", ">=", "<>", "!=", "||"]);
 const SYMBOLS_OF_ONE = new Set("()[],.*/%+-=<>;");
 const CLOSING: Readonly<Record<string, TokenKind>> = { "'": "string", '"': "quoted", "`": "ion" };

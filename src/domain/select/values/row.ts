@@ -181,7 +181,7 @@ export function walk(row: InputRow, value: Value, steps: readonly PathStep[], fr
 }
 
 /** Returns a member by its name. The case of unquoted names is ignored if there is no exact match. */
-export function member(value: Value, name: string, quoted: boolean): Value {
+function member(value: Value, name: string, quoted: boolean): Value {
   if (!isStruct(value)) return undefined;
 
   const exact = value.get(name);

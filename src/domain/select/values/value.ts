@@ -19,7 +19,7 @@ export class Decimal extends Float {
 }
 
 export type StructValue = ReadonlyMap<string, Value>;
-export type List = readonly Value[];
+type List = readonly Value[];
 export type Value = undefined | null | boolean | number | bigint | string | Float | Timestamp | List | StructValue;
 
 /** Longest record in the input or the output. */
@@ -163,7 +163,7 @@ export function csvText(value: Value): string {
   return value instanceof Timestamp ? timestampText(value) : jsonText(value);
 }
 
-export function jsonText(value: Value): string {
+function jsonText(value: Value): string {
   if (typeof value === "string") return JSON.stringify(value);
   if (value === undefined || value === null) return "null";
   if (value instanceof Decimal) return value.text;

@@ -106,7 +106,6 @@ export type PoolState = z.infer<typeof POOL_STATE> | "unlisted";
 export type Drain = z.infer<typeof DRAIN>;
 export type PoolEntry = z.infer<typeof POOL_ENTRY>;
 export type Rebalance = z.infer<typeof REBALANCE>;
-export type Resize = z.infer<typeof RESIZE>;
 export type Layout = z.infer<typeof LAYOUT>;
 
 /** A pool of the command line. */

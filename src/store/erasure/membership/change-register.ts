@@ -55,7 +55,7 @@ const CHANGES = z.object({
 type Changes = z.infer<typeof CHANGES>;
 
 /** A damaged register counts as empty, which makes every node reload all documents. */
-export const DOCUMENT = documentType({ name: PATH, version: 1, schema: CHANGES, ifDamaged: "empty" });
+const DOCUMENT = documentType({ name: PATH, version: 1, schema: CHANGES, ifDamaged: "empty" });
 const NO_CHANGES: Changes = { count: 0, paths: [] };
 
 /** Refreshes a cache for these documents. Null: any document may have changed. */

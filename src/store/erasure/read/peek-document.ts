@@ -18,7 +18,7 @@ export interface ReadOnlyFiles {
 }
 
 /** The latest version in the `xl.meta` of a folder; null = no version, or a delete marker. */
-export function peekVersion(
+function peekVersion(
   files: ReadOnlyFiles,
   folder: string,
 ): { readonly version: ObjectVersion; readonly inline: Uint8Array | null } | null {

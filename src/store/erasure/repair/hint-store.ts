@@ -23,7 +23,7 @@ import { isOnline } from "../set/quorum.ts";
 import { type Hint, HintQueue, type HintSegment } from "./hint-queue.ts";
 
 const FLUSH_MS = 500;
-export const HINT_BYTES_MAX = 16 * 1024 * 1024;
+const HINT_BYTES_MAX = 16 * 1024 * 1024;
 const INCOMPLETE = "incomplete";
 const UNSURE = "unsure";
 

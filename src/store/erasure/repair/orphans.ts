@@ -19,7 +19,7 @@ import { type DriveView, readViews } from "./walk-set.ts";
 type Views = readonly (DriveView | null)[];
 
 /** Directories that look like data and that no drive's xl.meta names, with the position of their drive. */
-export function unnamedDirectories(set: ErasureSet, views: Views): readonly { position: number; name: string }[] {
+function unnamedDirectories(set: ErasureSet, views: Views): readonly { position: number; name: string }[] {
   const responded = views.filter((view) => view !== null);
   const isClear = responded.every((view) => view.named !== null && !view.inDoubt);
   if (responded.length < majorityOf(set.size) || !isClear) return [];

@@ -137,7 +137,7 @@ export async function dropQuarantined(set: ErasureSet, id: string): Promise<numb
 }
 
 /** What the drives that respond have of a version in quarantine. */
-export async function quarantinedParts(set: ErasureSet, id: string): Promise<QuarantinedPart[]> {
+async function quarantinedParts(set: ErasureSet, id: string): Promise<QuarantinedPart[]> {
   if (!ID.test(id)) return [];
 
   const found = await set.each((drive) => readQuarantined((name) => drive.maintenance.readNote(name), id));

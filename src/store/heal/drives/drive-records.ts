@@ -26,7 +26,7 @@ const RECORD = z.object({
   model: text,
   serial: text,
 });
-export const DOCUMENT = documentType({
+const DOCUMENT = documentType({
   name: "sherd/drives/<position>",
   version: 1,
   schema: RECORD,

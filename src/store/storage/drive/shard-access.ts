@@ -9,7 +9,7 @@ export interface PathAccess {
 }
 
 /** Another process has the drive. */
-export interface LinkAccess {
+interface LinkAccess {
   readonly kind: "link";
   /** The same object for all drives of that process. */
   readonly links: LinkPool;

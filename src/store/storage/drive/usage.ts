@@ -5,7 +5,7 @@
  */
 import { NULL_VERSION_ID } from "../xl-meta/uuid.ts";
 
-export const SUM = { objects: 0, versions: 1, deleteMarkers: 2, bytes: 3, sizes: 10, versionCounts: 30 } as const;
+const SUM = { objects: 0, versions: 1, deleteMarkers: 2, bytes: 3, sizes: 10, versionCounts: 30 } as const;
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

@@ -10,7 +10,7 @@ import { indexRow, isOfReadableFile } from "./index-row.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { RowCache } from "./row-cache.ts";
 
-export const VERIFIED_KEYS = 1_000;
+const VERIFIED_KEYS = 1_000;
 
 export interface RowDifference {
   readonly key: string;

@@ -23,7 +23,7 @@ const LEVEL_NOTE = z.object({
 });
 export type LevelNote = z.infer<typeof LEVEL_NOTE>;
 
-export const LEVEL_DOCUMENT = documentType({ name: "sherd/level", version: 1, schema: LEVEL_NOTE, ifDamaged: "throw" });
+const LEVEL_DOCUMENT = documentType({ name: "sherd/level", version: 1, schema: LEVEL_NOTE, ifDamaged: "throw" });
 
 export type FoundLevel =
   | { readonly kind: "noted"; readonly note: LevelNote }

@@ -65,7 +65,7 @@ interface Owned {
 }
 
 /** Describes the owner of a drive, for example `sherd server, process 7 on host, since …`. */
-export interface HeldDrive {
+interface HeldDrive {
   readonly heldBy: string;
 }
 

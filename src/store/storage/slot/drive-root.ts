@@ -45,7 +45,7 @@ export interface RemoteSlot {
 }
 
 /** Where an unformatted drive's directory is located. */
-export type MountKind =
+type MountKind =
   /** The folder is on a file system that is mounted at it or above. */
   | "mounted"
   /** The folder is on the root file system. */

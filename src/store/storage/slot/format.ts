@@ -11,7 +11,7 @@ import { counted } from "#base/core/formats/counted.ts";
 import { FILE_SYSTEM_MODE } from "#base/sys/drive-facts.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
 
-export type DistributionAlgorithm = "SIPMOD+PARITY" | "SIPMOD" | "CRCMOD";
+type DistributionAlgorithm = "SIPMOD+PARITY" | "SIPMOD" | "CRCMOD";
 
 export interface DriveFormat {
   /** A UUID as text, the same on every drive of every pool. */
@@ -24,7 +24,7 @@ export interface DriveFormat {
 }
 
 /** Placeholder for an offline drive. Never a drive's own id. */
-export const OFFLINE_DRIVE_ID = "ffffffff-ffff-ffff-ffff-ffffffffffff";
+const OFFLINE_DRIVE_ID = "ffffffff-ffff-ffff-ffff-ffffffffffff";
 
 /**
  * The drive is from MinIO's legacy FS mode, which had no erasure coding. It is not corrupt; the message has the remedy.
@@ -109,7 +109,7 @@ function asIds(value: unknown): string[] {
 }
 
 /** Checks the rules for a single file. */
-export function validateFormat(format: DriveFormat, isSingle = isSingleDrive(format)): void {
+function validateFormat(format: DriveFormat, isSingle = isSingleDrive(format)): void {
   const { sets, deploymentId, driveId } = format;
   if (!isUuidText(deploymentId)) throw new FormatError("format.json: the deployment id is not a UUID");
 

@@ -11,7 +11,7 @@ export const BLOCK_BYTES = 4096;
 /** The maximum number of segments on a small drive, and the unit to which their size is rounded. */
 const SMALL_LOG = { segments: 16, unitBytes: MIB / 4 };
 /** A change stores the new and the old xl.meta beside the log, and applying it writes a third copy. */
-export const LARGE_META_COPIES = 3;
+const LARGE_META_COPIES = 3;
 
 /** On a small drive a segment and the ballast take at most these shares, so that several can share a file system. */
 const SEGMENT_SHARE = 1 / 1024;

@@ -55,7 +55,7 @@ function nibble(code: number): number {
   return lower >= 0x61 && lower <= 0x66 ? lower - 0x57 : -1;
 }
 
-export function isZeroUuid(raw: Uint8Array): boolean {
+function isZeroUuid(raw: Uint8Array): boolean {
   for (let index = 0; index < UUID_BYTES; index++) if (raw[index] !== 0) return false;
   return true;
 }

@@ -145,7 +145,7 @@ function stampAbove(entry: Uint8Array | undefined, modTime: bigint): bigint {
 }
 
 /** The VERSION_FLAG bits of a version's header. `nowNs`: as for `headerOf`. */
-export function flagsOf(v: AnyVersion, nowNs?: bigint): number {
+function flagsOf(v: AnyVersion, nowNs?: bigint): number {
   if (v.type === VERSION_TYPE.legacy) return 0;
   if (v.type === VERSION_TYPE.deleteMarker) return v.metaSys.has(FREE_VERSION_KEY) ? VERSION_FLAG.freeVersion : 0;
   const dataDir = !isTransitioned(v) || hasRestoredCopy(v, nowNs) ? VERSION_FLAG.usesDataDir : 0;

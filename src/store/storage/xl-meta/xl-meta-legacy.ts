@@ -9,7 +9,7 @@ import type { MsgpackReader, MsgpackWriter } from "#base/core/formats/msgpack.ts
 import { type PartRecord, readPartRecord, writePartRecord } from "./part-meta.ts";
 import { VERSION_TYPE } from "./version-type.ts";
 
-export interface LegacyChecksum {
+interface LegacyChecksum {
   readonly partNumber: number;
   /** 1 = sha256, 2 = highwayhash256, 3 = highwayhash256S, 4 = blake2b. */
   readonly algorithm: number;

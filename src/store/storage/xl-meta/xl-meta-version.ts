@@ -17,7 +17,7 @@ import { isSafeDataDir, type LegacyVersion, readLegacy, writeLegacy } from "./xl
 export const WRITER_RELEASE = 1_770_768_000;
 
 /** Keys that sherd does not know, with their msgpack values. */
-export interface UnknownKeys {
+interface UnknownKeys {
   readonly wrapper: ReadonlyMap<string, Uint8Array>;
   readonly body: ReadonlyMap<string, Uint8Array>;
 }
@@ -66,7 +66,7 @@ export interface DeleteMarkerVersion {
 export type AnyVersion = ObjectVersion | DeleteMarkerVersion | LegacyVersion;
 
 /** True if the version may be written. */
-export function isValidObject(v: ObjectVersion): boolean {
+function isValidObject(v: ObjectVersion): boolean {
   const { dataShards: k, parityShards: m } = v;
   return k > 0 && m >= 0 && k >= m && v.modTime > 0n && v.partActualSizes.length === v.partNumbers.length;
 }

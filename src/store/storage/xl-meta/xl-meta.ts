@@ -101,12 +101,10 @@ export class XlMeta {
     return dataDir === "" ? undefined : this.#inline.get(dataDir);
   }
 
-  /** Adds a version, or replaces the one with its id, inline data included. Without `inline` the version has none. */
-  setVersion(version: AnyVersion, inline?: Uint8Array): SetVersionResult {
-    return this.setEncoded({ header: headerOf(version), body: encodeVersion(version) }, inline);
-  }
-
-  /** Like `setVersion`, for an encoded body. Pass its header if it is known, because it is the same on every drive. */
+  /**
+   * Adds an encoded version, or replaces the version with the same id and its inline data. Pass the header if it is
+   * known, because the header is the same on every drive.
+   */
   putBody(body: Uint8Array, inline?: Uint8Array, header?: XlHeader): SetVersionResult {
     return this.setEncoded({ header: header ?? headerOf(decodeVersion(body)), body }, inline);
   }

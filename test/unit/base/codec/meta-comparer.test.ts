@@ -5,6 +5,7 @@ import { loadCodec } from "#base/codec/native.ts";
 import { MsgpackReader } from "#base/core/formats/msgpack.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { type AnyVersion, decodeVersion, readVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
+import { setVersion } from "../../../support/set-version.ts";
 
 const { metaComparer } = loadCodec();
 const VERSION_ID = "11111111-1111-4111-8111-111111111111";
@@ -36,7 +37,7 @@ function objectOf(erasureIndex: number, versionId = "null"): AnyVersion {
 }
 function fileOf(version: AnyVersion, data: Uint8Array | null = DATA): Uint8Array {
   const meta = XlMeta.empty();
-  meta.setVersion(version, data ?? undefined);
+  setVersion(meta, version, data ?? undefined);
   return meta.encode();
 }
 function inspect(...files: Uint8Array[]): boolean {
@@ -119,7 +120,7 @@ function withDataKey(file: Uint8Array): Uint8Array {
 }
 function withTwo(): Uint8Array {
   const meta = XlMeta.empty();
-  meta.setVersion(objectOf(2));
-  meta.setVersion(objectOf(2, VERSION_ID));
+  setVersion(meta, objectOf(2));
+  setVersion(meta, objectOf(2, VERSION_ID));
   return meta.encode();
 }

@@ -2,6 +2,7 @@
 import type { IndexListRequest } from "#store/storage/drive/index-page.ts";
 import { encodeKey } from "#store/storage/drive/key-path.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { setVersion } from "../../../support/set-version.ts";
 
 export const PIECES = [
   "a",
@@ -41,7 +42,8 @@ export type ModelKey = readonly ModelVersion[];
 export function metaOf(versions: ModelKey, metaSys: ReadonlyMap<string, Uint8Array> = new Map()): XlMeta {
   const meta = XlMeta.empty();
   for (const { versionId, isDeleteMarker, sizeBytes, modTime } of [...versions].reverse())
-    meta.setVersion(
+    setVersion(
+      meta,
       isDeleteMarker
         ? { type: 2, versionId, modTime, metaSys: new Map() }
         : {

@@ -12,6 +12,7 @@ import {
   isReadable,
   type ObjectVersion,
 } from "#store/storage/xl-meta/xl-meta-version.ts";
+import { setVersion } from "../../../support/set-version.ts";
 import { type DriveFile, takeoverFiles } from "./takeover-drives.ts";
 import {
   type ExpectedFile,
@@ -109,7 +110,7 @@ describe("files that MinIO wrote", () => {
     const meta = XlMeta.decode(fixture(name));
     const rebuilt = XlMeta.empty();
     for (const { header, body } of [...meta.versions].reverse()) {
-      rebuilt.setVersion(decodeVersion(body), meta.inlineData(header.versionId));
+      setVersion(rebuilt, decodeVersion(body), meta.inlineData(header.versionId));
     }
     expect(hex(rebuilt.encode())).toBe(hex(fixture(name)));
   });
@@ -223,9 +224,9 @@ describe("changes", () => {
   test("versions are kept newest first and the latest is never a free version", () => {
     const meta = XlMeta.empty();
     expect(meta.latest()).toBeUndefined();
-    meta.setVersion(object({ modTime: 20n }));
-    meta.setVersion(object({ versionId: ID[1], modTime: 10n }));
-    meta.setVersion({
+    setVersion(meta, object({ modTime: 20n }));
+    setVersion(meta, object({ versionId: ID[1], modTime: 10n }));
+    setVersion(meta, {
       type: 2,
       versionId: DIR[0],
       modTime: 30n,
@@ -239,16 +240,17 @@ describe("changes", () => {
 
   test("a version with the same id replaces, and its data directory and inline data go", () => {
     const meta = XlMeta.empty();
-    meta.setVersion(object({ versionId: "null", modTime: 1n }));
-    meta.setVersion(object({ modTime: 2n, dataDir: DIR[1] }));
-    const first = meta.setVersion(
+    setVersion(meta, object({ versionId: "null", modTime: 1n }));
+    setVersion(meta, object({ modTime: 2n, dataDir: DIR[1] }));
+    const first = setVersion(
+      meta,
       object({ versionId: "null", modTime: 3n, metaSys: INLINE_FLAG }),
       new Uint8Array([7]),
     );
     expect(first.freedDataDir).toBe("");
     expect(first.replaced?.header.modTime).toBe(1n);
     expect(meta.inlineData("null")).toEqual(new Uint8Array([7]));
-    const second = meta.setVersion(object({ versionId: "null", modTime: 4n, dataDir: DIR[1] }));
+    const second = setVersion(meta, object({ versionId: "null", modTime: 4n, dataDir: DIR[1] }));
     expect(second.freedDataDir).toBe("");
     expect(meta.inlineData("null")).toBeUndefined();
     expect(meta.versions.map(({ header }) => header.modTime)).toEqual([4n, 2n]);
@@ -256,14 +258,14 @@ describe("changes", () => {
     meta.removeVersion(ID[0]);
     expect(meta.dataDirFreedBy("null")).toBe(DIR[1]);
     expect([...meta.dataDirs()]).toEqual([DIR[1]]);
-    expect(meta.setVersion(marker("null", 5n)).freedDataDir).toBe(DIR[1]);
+    expect(setVersion(meta, marker("null", 5n)).freedDataDir).toBe(DIR[1]);
     expect(meta.dataDirs().size).toBe(0);
   });
 
   test("removing gives what was removed and takes its inline data along", () => {
     const meta = XlMeta.empty();
-    meta.setVersion(object({ metaSys: INLINE_FLAG }), new Uint8Array(300));
-    meta.setVersion(marker(ID[1], 1_800_000_000_000_000_000n));
+    setVersion(meta, object({ metaSys: INLINE_FLAG }), new Uint8Array(300));
+    setVersion(meta, marker(ID[1], 1_800_000_000_000_000_000n));
     expect(meta.dataDirFreedBy(ID[0])).toBe("");
     expect(meta.removeVersion(ID[0])?.header.type).toBe(1);
     expect(meta.removeVersion(ID[0])).toBeUndefined();
@@ -276,7 +278,7 @@ describe("changes", () => {
 
   test("a patch merges metadata and leaves the rest and the inline data", () => {
     const meta = XlMeta.empty();
-    meta.setVersion(object({ metaSys: INLINE_FLAG }), new Uint8Array([1]));
+    setVersion(meta, object({ metaSys: INLINE_FLAG }), new Uint8Array([1]));
     const usr = new Map([
       ["X-Amz-Tagging", "a=b"],
       ["content-type", null],
@@ -296,7 +298,7 @@ describe("changes", () => {
   test("a version whose data lie in a tier has no data directory to free", () => {
     const metaSys = new Map([["x-minio-internal-transition-status", new TextEncoder().encode("complete")]]);
     const meta = XlMeta.empty();
-    meta.setVersion(object({ metaSys }));
+    setVersion(meta, object({ metaSys }));
     expect(meta.versions[0]?.header.flags).toBe(0);
     expect(meta.dataDirFreedBy(ID[0])).toBe("");
     const metaUsr = new Map([
@@ -319,7 +321,7 @@ describe("what older writers left", () => {
   test("local replication times of delete markers become UTC", () => {
     const key = "x-minio-internal-replica-timestamp";
     const old = XlMeta.empty();
-    old.setVersion({
+    setVersion(old, {
       type: 2,
       versionId: ID[0],
       modTime: 5n,
@@ -343,7 +345,7 @@ describe("what older writers left", () => {
     };
     const read = (version: ObjectVersion): ObjectVersion["partIndices"] => {
       const meta = XlMeta.empty();
-      meta.setVersion(version);
+      setVersion(meta, version);
       const found = decodeVersion((XlMeta.decode(withMetaVersion(meta.encode(), 2)).versions[0] as XlVersion).body);
       return found.type === 1 ? found.partIndices : null;
     };
@@ -478,8 +480,8 @@ describe("damage", () => {
 
   test("an inline section with damage gives the entries before it", () => {
     const meta = XlMeta.empty();
-    meta.setVersion(object({ metaSys: INLINE_FLAG }), new Uint8Array([1, 2, 3]));
-    meta.setVersion(object({ versionId: ID[1], modTime: 9n, metaSys: INLINE_FLAG }), new Uint8Array([4, 5, 6]));
+    setVersion(meta, object({ metaSys: INLINE_FLAG }), new Uint8Array([1, 2, 3]));
+    setVersion(meta, object({ versionId: ID[1], modTime: 9n, metaSys: INLINE_FLAG }), new Uint8Array([4, 5, 6]));
     const bytes = meta.encode();
     const read = XlMeta.decode(bytes.subarray(0, bytes.length - 2));
     expect(read.inlineData(ID[0])).toEqual(new Uint8Array([1, 2, 3]));

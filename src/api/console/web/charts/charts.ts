@@ -2,7 +2,7 @@
 import type { History, SeriesName, SeriesValues } from "#base/observe/history/series.ts";
 import { formatBytes } from "../ui/format.ts";
 
-export interface Curve {
+interface Curve {
   readonly name: string;
   /** The class that colours it. */
   readonly colour: "a" | "b" | "c" | "d" | "e";
