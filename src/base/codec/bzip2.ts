@@ -61,7 +61,9 @@ export class BlockLinks {
   private readonly places = new Uint32Array(256);
   private done = 0;
 
-  /** `counts` says how often each byte occurs in the block. */
+  /**
+   * Prepares to invert the Burrows-Wheeler transform of a block. `counts` says how often each byte occurs in the block.
+   */
   constructor(
     private readonly links: Uint32Array,
     private readonly length: number,

@@ -24,7 +24,7 @@ export class CachedReads {
     return `${this.layer}-writer`;
   }
 
-  /** Until `stop`, a read that would wait for the drive fails. */
+  /** Restricts reads to the page cache: until `stop`, a read that would wait for the drive fails. */
   start(): void {
     this.codec.symbols.sherd_only_cached(1);
   }

@@ -307,7 +307,7 @@ export function encodeChecksumRecords(records: readonly ChecksumRecord[]): Uint8
 
 /**
  * Decodes the records of one entry. `isOwn` says that the entry is sherd's: sherd's types are valid only there, and
- * MinIO's only in the other entry.
+ * MinIO's only in the other entry. Throws ChecksumError if a record is malformed or has an unknown type.
  */
 export function decodeChecksumRecords(bytes: Uint8Array, isOwn = false): ChecksumRecord[] {
   const reader = new RecordReader(bytes);

@@ -40,7 +40,7 @@ export class ChunkState implements ChunkDecoding {
   private readonly struct = new NativeStruct(ENDED_AT + ENDED_MAX * ENDED_BYTES);
   readonly memory: Buffer = this.struct.bytes;
 
-  /** `hashing` is null if chunks are not signed. */
+  /** Creates the decoding state of one body. `hashing` is null if chunks are not signed. */
   constructor(private readonly hashing: ChunkHashing | null) {}
 
   async prepare(): Promise<void> {
@@ -55,7 +55,7 @@ export class ChunkState implements ChunkDecoding {
     this.struct.set(FIELD.rawLeft, bytes);
   }
 
-  /** Called before each flow. */
+  /** Passes the state of the open chunk to the native decoder. Call it before each flow. */
   handOver({ leftBytes, signature }: OpenChunk): void {
     this.struct.set(FIELD.digest, this.hashing?.digest.statePointer ?? 0);
     this.struct.set(FIELD.left, leftBytes);

@@ -324,7 +324,10 @@ export function loadCodec(options: CodecOptions = {}): Codec {
   return new Codec(symbols, library);
 }
 
-/** Throws an OperatingError if the library does not load, for example under systemd's MemoryDenyWriteExecute. */
+/**
+ * Loads the codec's shared library and binds its symbols. Throws an OperatingError if the library does not load, for
+ * example under systemd's MemoryDenyWriteExecute.
+ */
 function openLibrary(file: string): { readonly library: string; readonly symbols: CodecSymbols } {
   let lacksMemoryFile = false;
   try {

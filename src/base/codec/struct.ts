@@ -15,7 +15,7 @@ export class NativeStruct {
     this.fields = new BigUint64Array(buffer);
   }
 
-  /** `field` counts in units of 8 bytes. */
+  /** Reads a field as a number. `field` counts in units of 8 bytes. */
   get(field: number): number {
     return Number(this.fields[field]);
   }

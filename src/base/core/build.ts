@@ -13,12 +13,12 @@ export interface Build {
   readonly driveFormat: number;
 }
 
-/** "10", or "10-11". */
+/** Formats a range of versions, such as "10" or "10-11". */
 export function rangeText({ lowest, highest }: VersionRange): string {
   return lowest === highest ? `${lowest}` : `${lowest}-${highest}`;
 }
 
-/** Such as "1.0.0, commit d585f788a1b2". */
+/** Names a build, such as "1.0.0, commit d585f788a1b2". */
 export function buildName({ version, commit }: Build): string {
   return `${version}, commit ${commit}`;
 }

@@ -2,7 +2,7 @@
 import type { Client } from "./client-queue.ts";
 
 export interface Cancellation {
-  /** Throws if the work is cancelled. */
+  /** Checks for cancellation, and throws if the work is cancelled. */
   throwIfAborted(): void;
   /** The client that is waiting for the result. Undefined for the server's own work. */
   readonly client?: Client | undefined;

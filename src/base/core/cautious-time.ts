@@ -47,7 +47,10 @@ export class CautiousTime {
   /** Stamps up to this value need no check, which saves most of them a clock read. */
   private stampLimitNs = 0n;
 
-  /** While `isContradicted` returns true, the clock is known to be wrong, and no doubt ends by itself. */
+  /**
+   * Wraps a clock that may jump. While `isContradicted` returns true, the clock is known to be wrong, and no doubt ends
+   * by itself.
+   */
   constructor(
     private readonly clock: { nowMs(): number; elapsedMs(): number },
     private readonly isContradicted = (): boolean => false,
@@ -73,7 +76,10 @@ export class CautiousTime {
     this.stampLimitNs = 0n;
   }
 
-  /** No new version is dated before this many ms since 1970, or it would expire early. As of the last `nowMs`. */
+  /**
+   * The earliest date that a new version may get, in ms since 1970, as of the last `nowMs`. A version with an earlier
+   * date would expire early.
+   */
   get earliestDateMs(): number {
     return this.isClockBehind ? (this.reachedMs ?? 0) : 0;
   }

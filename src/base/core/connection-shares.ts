@@ -27,7 +27,10 @@ export class ConnectionShares {
   private readonly refused = new WeakSet<SharedConnection>();
   private open = 0;
 
-  /** `cutOff` is called when a connection is closed in the middle of a request. */
+  /**
+   * Creates a limit of `connectionsMax` connections, which all client addresses share. `cutOff` is called when a
+   * connection is closed in the middle of a request.
+   */
   constructor(
     private readonly connectionsMax: number,
     private readonly cutOff?: (address: string, why: string) => void,
@@ -60,7 +63,7 @@ export class ConnectionShares {
     if (this.open <= this.connectionsMax || this.closeBusy(siblings)) this.refused.delete(connection);
   }
 
-  /** The request has ended, and the connection counts for its proxy again. */
+  /** Counts a connection for its proxy again, after its request has ended. */
   reclaim(connection: SharedConnection): void {
     if (!this.remove(connection)) return;
 
@@ -113,8 +116,8 @@ export class ConnectionShares {
   }
 
   /**
-   * Such a connection has displaced no other. Closing it would let one client's flood through the proxy cut off the
-   * proxy's other clients.
+   * Whether a proxy's connection above the limit may stay open until its client is known. Such a connection has
+   * displaced no other. Closing it would let one client's flood through the proxy cut off the proxy's other clients.
    */
   private awaitsClient(connection: SharedConnection): boolean {
     return (

@@ -23,7 +23,10 @@ export class ContendedKeys {
   private readonly keys = new Generations<{ readonly fromMs: number; readonly untilMs: number }>(KEYS_MAX);
   private readonly claimed = new Set<string>();
 
-  /** `voters` returns the numbers of the nodes that have drives of the set. They are assigned after it is opened. */
+  /**
+   * Creates the record of one set's contended keys. `voters` returns the numbers of the nodes that have drives of the
+   * set. They are assigned after it is opened.
+   */
   constructor(
     private readonly locks: NodeLocks,
     private readonly voters: () => readonly number[],

@@ -69,7 +69,10 @@ function keyName({ user, key = "" }: Client): string {
   return `${user}\n${key}`;
 }
 
-/** `held`: the units of each request, the oldest first. `waiters`: the next one of each key. */
+/**
+ * Chooses the requests that must give their units back to a pool. `held` has the units of each request, oldest first.
+ * `waiters` has the next waiter of each key.
+ */
 export function whoGivesBack(
   { capacity, hasLongWork }: { readonly capacity: number; readonly hasLongWork: boolean },
   held: ReadonlyMap<Client, number>,
@@ -131,13 +134,19 @@ function patienceOf({ preempt }: Client): number {
   return preempt === undefined ? PATIENCE_MS.cutOff : PATIENCE_MS.preempted;
 }
 
-/** A short pause is enough to preempt a request, which is harmless. To cut a request off, its client must stop. */
+/**
+ * Whether a request has stalled for long enough to lose its units. A short pause is enough to preempt a request, which
+ * is harmless. To cut a request off, its client must stop.
+ */
 function isStalled({ request, preempt }: Client): boolean {
   if (request === undefined) return false;
   return preempt === undefined ? request.hasStopped : request.stalledMs >= PATIENCE_MS.preempted;
 }
 
-/** One that can be preempted may also be stalled by another pool, whose holders wait for this one. */
+/**
+ * Whether a request holds its units without using them. A request that can be preempted may also be stalled by another
+ * pool, whose holders wait for this pool.
+ */
 function isIdle(client: Client): boolean {
   const isWaiting = (client.request?.waitedMs ?? 0) >= patienceOf(client);
   return isWaiting || (client.preempt !== undefined && isStalled(client));

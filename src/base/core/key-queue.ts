@@ -97,7 +97,10 @@ export class KeyQueue {
     return this.entries.has(key);
   }
 
-  /** Does nothing for a key that waits. One that runs will run again. Returns false if the key was not accepted. */
+  /**
+   * Queues a key, unless it is waiting already. A key that is running will run again. Returns false if the key was not
+   * accepted.
+   */
   add(key: string, { delayMs = this.options.delayMs ?? 0, group: name = "" }: Addition = {}): boolean {
     if (this.stopping.signal.aborted) return false;
     const nowMs = this.nowMs;
@@ -135,7 +138,7 @@ export class KeyQueue {
     this.dispatch();
   }
 
-  /** Until then keys only wait. */
+  /** Starts to work on the keys. Until then, added keys only wait. */
   start(): void {
     this.isStarted = true;
     this.dispatch();
@@ -182,7 +185,10 @@ export class KeyQueue {
     };
   }
 
-  /** A timer can fire a little early. Its keys are due nonetheless. */
+  /**
+   * The monotonic time in ms, but at least the time for which the last timer fired. A timer can fire a little early.
+   * Its keys are due nonetheless.
+   */
   private get nowMs(): number {
     return Math.max(this.options.clock.elapsedMs(), this.firedMs);
   }
@@ -215,7 +221,10 @@ export class KeyQueue {
     return true;
   }
 
-  /** A group with its share of the memory can only replace its own retries. One with less takes from the largest. */
+  /**
+   * Takes an entry that a new key of this group may replace, or returns null. A group with its share of the memory can
+   * only replace its own retries. One with less takes from the largest.
+   */
   private takeReplaceable(bytes: number, groupName: string): Entry | null {
     const own = this.groups.get(groupName);
     if (own !== undefined && own.bytes + bytes > this.options.bytesMax / this.groups.size) {
@@ -254,7 +263,7 @@ export class KeyQueue {
     if (this.length > this.runs.size) this.wakeAt(this.slotFreeMs());
   }
 
-  /** Retries get at most half of the slots, because they may be the keys that hang. */
+  /** Whether another retry may start. Retries get at most half of the slots, because they may be the keys that hang. */
   private get mayRetry(): boolean {
     const { slots, slow } = this.options;
     return this.retrying < (slots + (slow?.slots ?? 0)) / 2;
@@ -266,7 +275,10 @@ export class KeyQueue {
     return Math.min(waiting.nextDueMs, this.mayRetry ? retries.nextDueMs : NEVER);
   }
 
-  /** One retry goes ahead of new keys, which could otherwise keep it waiting for as long as they keep coming. */
+  /**
+   * Takes the next key of a group that is due. One retry goes ahead of new keys, which could otherwise keep it waiting
+   * for as long as they keep coming.
+   */
   private takeDue({ waiting, retries, retrying }: Group, nowMs: number): Entry {
     const isRetryNext = retrying === 0 && this.mayRetry;
     const entry = (isRetryNext ? retries.takeDue(nowMs) : null) ?? waiting.takeDue(nowMs) ?? retries.takeDue(nowMs);

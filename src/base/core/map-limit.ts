@@ -32,7 +32,10 @@ export async function forEachLimit<T>(
   throw errors[0];
 }
 
-/** As `forEachLimit`, and returns the results in the order of the items. */
+/**
+ * Maps the items with at most `limit` concurrent calls of `work`, and returns the results in the order of the items.
+ * Throws the first error of `work`, like `forEachLimit`.
+ */
 export async function mapLimit<T, R>(items: readonly T[], limit: number, work: (item: T) => Promise<R>): Promise<R[]> {
   const results = new Array<R>(items.length);
   await forEachLimit(items.keys(), Math.min(limit, items.length), async (i) => {

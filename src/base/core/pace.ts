@@ -20,7 +20,7 @@ export class Pace {
     this.started = clock.elapsedMs();
   }
 
-  /** Called between two steps of the work. It waits if the slice is used up. */
+  /** Yields to the event loop if the time slice is used up. Call it between two steps of the work. */
   async pause(): Promise<void> {
     if (this.clock.elapsedMs() - this.started < SLICE_MS) return;
     this.turn = this.next(this.turn);

@@ -111,7 +111,10 @@ export interface Peers {
   readonly others: readonly Peer[];
   /** The time source for stamps, which is never far ahead of the majority of nodes. Default: this node's clock. */
   readonly time?: { nowNs(): bigint; nowMs(): number; refusal?(): string | null };
-  /** For the next minute, a peer that freezes is noticed within five seconds even if nothing calls it. */
+  /**
+   * Watches the peers more closely. For the next minute, a peer that freezes is noticed within five seconds even if
+   * nothing calls it.
+   */
   watch?(): void;
   /** Registers the handler for a topic. Each topic has one handler. If it throws, the request fails. */
   handle(topic: PeerTopic, handler: (request: Uint8Array, from: string) => Promise<Uint8Array>): void;

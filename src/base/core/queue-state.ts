@@ -15,7 +15,7 @@ export interface QueueState {
   readonly stalledMs: number;
 }
 
-/** A long queue that moves is not stuck. */
+/** Whether a queue has entries and has been failing or stalled for too long. A long queue that moves is not stuck. */
 export function isStuck({ length, ageMs, failure, stalledMs }: QueueState): boolean {
   if (length === 0) return false;
   return (failure !== null && ageMs >= FAILING_MS) || stalledMs >= STALLED_MS;

@@ -25,7 +25,7 @@ interface QuorumFlags {
 
 export class QuorumError extends OperatingError<QuorumErrorCode, QuorumFlags> {}
 
-/** For `catch`: turns a QuorumError into null, and throws any other error. */
+/** Turns a QuorumError into null, and rethrows any other error. Pass it to `catch`. */
 export function nullIfUnavailable(error: unknown): null {
   if (error instanceof QuorumError) return null;
   throw error;

@@ -21,7 +21,10 @@ export class RpcTopic<Request, Response> {
     readonly schemas: { readonly request: z.ZodType<Request>; readonly response: z.ZodType<Response> },
   ) {}
 
-  /** Returns null if the peer did not respond or its response is invalid. Never throws. */
+  /**
+   * Sends a request to one peer and returns its response. Returns null if the peer did not respond or its response is
+   * invalid. Never throws.
+   */
   async call(peer: Peer, request: Request): Promise<Response | null> {
     const outcome = await peer.request(this.topic, encodeMessage(request));
     return outcome.ok ? decodeMessage(outcome.value, this.schemas.response) : null;
@@ -52,7 +55,7 @@ export function encodeMessage(value: unknown): Uint8Array {
   return PACKR.pack(value);
 }
 
-/** Null: the bytes are no such value. */
+/** Decodes a message and validates it against `schema`. Returns null if the message is invalid. */
 export function decodeMessage<T>(bytes: Uint8Array, schema: z.ZodType<T>): T | null {
   try {
     // msgpackr allocates arrays by their declared length, and its extensions can build cycles and regular expressions.

@@ -48,7 +48,7 @@ export class Semaphore {
     return wasWaiting;
   }
 
-  /** Runs `work` with `units`, unless it was cancelled while it waited for them. */
+  /** Runs `work` while holding `units`. Throws the signal's reason if the work was cancelled during the wait. */
   async during<T>(units: number, signal: Cancellation, work: () => Promise<T>): Promise<T> {
     const { client } = signal;
     await this.acquire(units, client);

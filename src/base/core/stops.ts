@@ -37,7 +37,10 @@ export class Stops {
     this.stops.push({ stage, stop });
   }
 
-  /** Throws the first failure. The later stages are then left out, since what has not stopped may still need them. */
+  /**
+   * Runs the registered stops, stage by stage. Throws the first failure. The later stages are then left out, since what
+   * has not stopped may still need them.
+   */
   async run(cause: StopCause): Promise<void> {
     assert(!this.hasBegun, "a server stops once");
     this.hasBegun = true;

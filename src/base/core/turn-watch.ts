@@ -32,7 +32,10 @@ export class TurnWatch {
   private idleTicks = 0;
   private stopTimer: (() => void) | null = null;
 
-  /** `report` is called for each long turn, with its duration and the CPU time that the thread has used in it. */
+  /**
+   * Creates a watch for long turns of the event loop. `report` is called for each long turn, with its duration and the
+   * CPU time that the thread has used in it.
+   */
   constructor(
     private readonly deps: WatchDeps,
     private readonly report: (operation: string, ms: number, ranMs: number) => void,

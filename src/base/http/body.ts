@@ -138,7 +138,10 @@ export class RequestBody implements ByteSource {
     this.admission?.release();
   }
 
-  /** Returns null if the body may be read now, or a promise for its turn. */
+  /**
+   * Requests the body's reservation, if it needs one. Returns null if the body may be read now, or a promise for its
+   * turn.
+   */
   private admit(): Promise<void> | null {
     const { reserve } = this;
     if (reserve === null) return null;
@@ -167,7 +170,10 @@ export class RequestBody implements ByteSource {
     }
   }
 
-  /** Throws HttpError: ClientGone, BodyTimeout, MalformedBody, or Overloaded if the body was queued for too long. */
+  /**
+   * Returns the next piece of the body, or null at its end. Throws HttpError: ClientGone, BodyTimeout, MalformedBody,
+   * or Overloaded if the body was queued for too long.
+   */
   async next(): Promise<Uint8Array | null> {
     const turn = this.admit();
     if (turn !== null) await turn;
@@ -199,7 +205,10 @@ export class RequestBody implements ByteSource {
     if (!this.isSmall) this.connection.inbox.lend(0);
   }
 
-  /** Throws HttpError ClientGone, and the errors of `chunks.prepare`. */
+  /**
+   * Lets a native thread receive body bytes directly into `into`. Returns null if that is impossible or not worthwhile
+   * now. Rejects with HttpError ClientGone if the client leaves, and with the errors of `chunks.prepare`.
+   */
   receive(into: Scatter, from: number, chunks?: ChunkDecoding): Promise<number> | null {
     const { framing, restBytes } = this;
     const { flowThreads } = this.rules;
@@ -248,7 +257,10 @@ export class RequestBody implements ByteSource {
     return bytes;
   }
 
-  /** Bun may be in the middle of reading the socket. In the next turn of the event loop it is not. */
+  /**
+   * Pauses the socket, so that a native thread can read it. Bun may be in the middle of reading the socket. In the next
+   * turn of the event loop it is not.
+   */
   private async lendSocket(): Promise<void> {
     this.connection.inbox.pause();
     await new Promise((resolve) => setImmediate(resolve));
@@ -341,7 +353,7 @@ export class RequestBody implements ByteSource {
     return turn;
   }
 
-  /** Returns null if the inbox has bytes, or a promise for bytes or an error. */
+  /** Waits for input. Returns null if the inbox has bytes, or a promise for bytes or an error. */
   private more(): Promise<void> | null {
     const { inbox } = this.connection;
     if (inbox.first !== undefined) return null;

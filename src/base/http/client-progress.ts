@@ -17,7 +17,7 @@ export class ClientProgress {
   private unchargedMs = 0;
   private sampledBytes = 0;
 
-  /** `transferredBytes` returns what the client has sent and acknowledged so far. */
+  /** Starts to track one client. `transferredBytes` returns what the client has sent and acknowledged so far. */
   constructor(private readonly transferredBytes: () => number) {}
 
   get hasStopped(): boolean {

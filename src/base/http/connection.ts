@@ -40,11 +40,11 @@ export interface ConnectionRules extends BodyRules {
 }
 
 export interface ConnectionOwner {
-  /** A request has arrived. The connection waits for `finish` to be called. */
+  /** Called when a request has arrived. The connection waits for `finish` to be called. */
   requested(connection: HttpConnection, head: RequestHead, body: RequestBody | null): void;
-  /** The response has been sent, or the connection was closed first. */
+  /** Called when the response has been sent, or the connection was closed first. */
   onResponded(connection: HttpConnection): void;
-  /** The connection has authenticated as a peer node. */
+  /** Called when the connection has authenticated as a peer node. */
   exempted(connection: HttpConnection): void;
   closed(connection: HttpConnection): void;
 }

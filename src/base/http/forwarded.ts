@@ -28,8 +28,9 @@ export interface ClientConnection {
 export const DIRECT_WITHOUT_TLS: ClientConnection = { isAddressKnown: true, isSchemeKnown: true, tlsVersion: "" };
 
 /**
- * A gateway is a part of this server that sends requests for a client: SFTP, or a batch job. It proves itself by a
- * token, not by its address. `isEncrypted` is about the client's own connection.
+ * Returns the headers with which a gateway identifies itself and its client. A gateway is a part of this server that
+ * sends requests for a client: SFTP, or a batch job. It proves itself by a token, not by its address. `isEncrypted` is
+ * about the client's own connection.
  */
 export function gatewayHeaders(
   token: string,
@@ -122,7 +123,7 @@ function addressOfEntry(entry: string, { proxyHeader }: Proxies): string {
   return addressIn(proxyHeader === "forwarded" ? parameterOf(entry, "for") : entry);
 }
 
-/** Returns null if the header names no scheme. */
+/** Whether a proxy's header says that the client uses TLS. Returns null if the header names no scheme. */
 function reportsTls(headers: Headers, name: "forwarded" | "x-forwarded-proto"): boolean | null {
   const last = lastEntry(headers, name);
   const scheme = (name === "forwarded" ? parameterOf(last, "proto") : last).trim().toLowerCase();

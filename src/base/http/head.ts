@@ -59,7 +59,7 @@ export class HeadParser {
   private target = "";
   private outcome: HeadOutcome = INCOMPLETE;
 
-  /** `headBytesMax` bounds the request line and all headers together. */
+  /** Creates a parser for request heads. `headBytesMax` bounds the request line and all headers together. */
   constructor(private readonly headBytesMax: number) {
     this.parser[HTTPParser.kOnHeaders] = (raw: readonly string[], target: string): void => this.add(raw, target);
     this.parser[HTTPParser.kOnHeadersComplete] = (...completion: Completion): number => {
@@ -95,7 +95,10 @@ export class HeadParser {
     this.parser.close();
   }
 
-  /** `raw` holds names and values alternately. */
+  /**
+   * Adds headers and a piece of the request target, and joins repeated headers with commas. `raw` holds names and
+   * values alternately.
+   */
   private add(raw: readonly string[], target: string): void {
     this.target += target;
     this.headerCount += raw.length / 2;

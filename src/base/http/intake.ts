@@ -114,7 +114,7 @@ export class Inbox {
     this.count();
   }
 
-  /** For a connection that ends before its body is read. */
+  /** Frees the bytes that arrived behind the head. Call it if a connection ends before its body is read. */
   freeBehindHead(): void {
     if (this.behindHead !== null) freeReceived(this.behindHead);
   }
@@ -157,7 +157,7 @@ export class Inbox {
     this.count();
   }
 
-  /** A piece keeps all of its memory until its last byte is read. */
+  /** Reports how much memory the inbox holds. A piece keeps all of its memory until its last byte is read. */
   private count(): void {
     const bytes = this.bytes + (this.first?.byteOffset ?? 0) + this.headBytes + this.keptBytes + this.lentBytes;
     this.account(bytes < COUNTED_BYTES_MIN ? 0 : bytes);
@@ -191,7 +191,10 @@ export class Inbox {
     this.isPaused = false;
   }
 
-  /** Returns null if this turn has the budget for `cost`, or a promise for a later turn that does. */
+  /**
+   * Charges input to the budget of the event loop's turn. Returns null if this turn has the budget for `cost`, or a
+   * promise for a later turn that does.
+   */
   spend(cost: number, kind: InputKind): Promise<void> | null {
     this.kind = kind;
     return this.intake.budget.spend(cost, this);

@@ -58,7 +58,10 @@ export class PortListener {
     this.accept();
   }
 
-  /** `ready` gets each connection, after its TLS handshake if there is one. Throws HttpError CannotListen. */
+  /**
+   * Starts to accept connections. `ready` gets each connection, after its TLS handshake if there is one. Throws
+   * HttpError CannotListen if the port cannot be opened.
+   */
   static open(options: PortListenerOptions, ready: (socket: Socket) => void): PortListener {
     const { port, descriptor } =
       options.descriptor === undefined ? listeningSocket(options, options.calls) : (options as ListeningSocket);

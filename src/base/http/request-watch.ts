@@ -19,7 +19,7 @@ export class RequestWatch {
 
   constructor(private readonly connections: ReadonlySet<WatchedConnection>) {}
 
-  /** Call it when a request begins. */
+  /** Schedules the next check of all requests, unless it is scheduled already. Call it when a request begins. */
   arm(): void {
     if (this.isArmed) return;
 

@@ -125,7 +125,7 @@ export class StandardHeaders {
   private date = "";
   private readonly keepAlive: string;
 
-  /** `idleMs`: how long a connection without a request stays open. */
+  /** Prepares the standard headers. `idleMs` is how long a connection without a request stays open. */
   constructor(idleMs: number) {
     this.keepAlive = `Connection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleMs / 1000)}\r\n\r\n`;
   }
@@ -276,7 +276,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
     return this.leftBefore ?? (this.connection.isClosed && !this.isDelivered);
   }
 
-  /** Has no effect on a complete response. `clientLeft` keeps the value that it had before. */
+  /** Aborts the response, unless it is complete. `clientLeft` keeps the value that it had before. */
   destroy(): void {
     if (this.isOver) return;
     if (this.headSent) {
@@ -290,7 +290,10 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
     this.endWith(null);
   }
 
-  /** Writes a part of the body after `start`. */
+  /**
+   * Writes a part of the body after `start`. Throws HttpError ClientGone if the client has disconnected. Within
+   * `stream` it may throw Preempted, which `stream` handles.
+   */
   async write(bytes: Uint8Array): Promise<void> {
     if (this.bytesSent + bytes.length > (this.bodyBytes ?? Number.POSITIVE_INFINITY)) {
       throw new Error("the body exceeds its Content-Length");
@@ -384,7 +387,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
     }
   }
 
-  /** Call it when the client has read the piece. */
+  /** Returns the buffer of the copied piece to its pool. Call it when the client has read the piece. */
   private recycleCopy(): void {
     if (this.copy !== null) this.rules.pieces.give(this.copy);
     this.copy = null;
@@ -506,7 +509,8 @@ export interface HttpResponder {
   /**
    * Sets the status and headers. Write the body to the returned sink, then call `end`. `length` is its exact size, or
    * null if unknown. The head is sent with the first bytes of the body; until then another response can replace it.
-   * Headers with invalid names are omitted, and values that are not Latin-1 are sent as UTF-8.
+   * Headers with invalid names are omitted, and values that are not Latin-1 are sent as UTF-8. The sink throws
+   * HttpError ClientGone if the client has disconnected.
    */
   start(status: number, headers: HeaderList, length: number | null): ByteSink;
   /**

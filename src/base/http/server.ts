@@ -190,7 +190,7 @@ export interface RunningServer {
   stop(timeoutMs: number): Promise<boolean>;
 }
 
-/** Throws HttpError CannotListen. */
+/** Starts an HTTP server. Throws HttpError CannotListen if the port cannot be opened. */
 export function startHttpServer(options: HttpServerOptions): RunningServer {
   const serving = servingOptions(options);
   const { limits } = serving;
@@ -392,7 +392,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     content?.reserveFrom(options.limits.unsignedBodies, this);
   }
 
-  /** Called when the handler has returned. */
+  /** Releases the body's reservation and aborts an unfinished response, after the handler has returned. */
   end(): void {
     this.content?.releaseReservation();
     this.response.destroy();
@@ -411,7 +411,9 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     this.signer = signer;
   }
 
-  /** A copy moves no bytes either, and is not stalled. */
+  /**
+   * How long a slow client has kept the request from moving bytes. A copy moves no bytes either, and is not stalled.
+   */
   get stalledMs(): number {
     return this.hasSlowClient ? this.quietMs : 0;
   }
@@ -462,7 +464,10 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     this.abort(new HttpError("BodyTimeout", why));
   }
 
-  /** The handler gets the error from the body and responds, unless it has begun to, or has the whole body. */
+  /**
+   * Ends the request with an error. The handler gets the error from the body and responds, unless it has begun to, or
+   * has the whole body.
+   */
   private abort(error: HttpError): void {
     if (this.response.headSent || this.content?.isComplete !== false) {
       this.connection.close();

@@ -9,7 +9,9 @@ export class SocketConnection implements Connection {
   private end: ConnectionEnd | null = null;
   private isClosed = false;
 
-  /** `early` holds the bytes that were received before. `ended` is called at the close. */
+  /**
+   * Wraps a socket and pauses it. `early` holds the bytes that were received before. `ended` is called at the close.
+   */
   constructor(
     private readonly socket: Socket,
     private readonly early: Uint8Array[],
@@ -39,7 +41,10 @@ export class SocketConnection implements Connection {
     return this.socket.remoteAddress;
   }
 
-  /** For handing the socket over to the codec. Null with TLS, while bytes are unsent, and once it is closed. */
+  /**
+   * The file descriptor, for handing the socket over to the codec. Null with TLS, while bytes are unsent, and once it
+   * is closed.
+   */
   get descriptor(): number | null {
     const { tls, unsentBytes, rawDescriptor } = this.socket;
     return tls === null && unsentBytes === 0 ? rawDescriptor : null;

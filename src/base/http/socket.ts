@@ -26,9 +26,9 @@ export interface Socket {
 }
 
 export interface SocketEvents {
-  /** The receiver may keep and change the bytes. */
+  /** Called when bytes have arrived. The receiver may keep and change the bytes. */
   received(bytes: Uint8Array): void;
-  /** `unsentBytes` has become 0. */
+  /** Called when `unsentBytes` has become 0. */
   drained(): void;
   /** Called once, whichever side closed the socket, and never from within `close`. */
   closed(): void;
@@ -37,7 +37,7 @@ export interface SocketEvents {
 export interface TlsSession {
   /** The protocol version, such as "1.3". */
   readonly version: string;
-  /** Null if the client has none, or was not asked for one. */
+  /** Returns the client's certificate, or null if the client has none or was not asked for one. */
   clientCertificate(): ClientCertificate | null;
   /** A secret that only the two ends of this session know (RFC 5705). */
   keyingMaterial(bytes: number, label: string): Uint8Array;
@@ -62,9 +62,9 @@ export interface Acceptor {
 }
 
 export interface AcceptorEvents {
-  /** A connection was taken from the kernel's queue. */
+  /** Called when a connection was taken from the kernel's queue. */
   accepted(): void;
-  /** A connection can be used. */
+  /** Called when a connection can be used. */
   ready(socket: Socket): void;
 }
 

@@ -64,7 +64,7 @@ export class StreamSocket implements Socket {
     this.regulate();
   }
 
-  /** While throttled, the socket does not read, even if its owner resumes it. */
+  /** Turns throttling on or off. While throttled, the socket does not read, even if its owner resumes it. */
   setThrottled(isOn: boolean): void {
     this.isThrottled = isOn;
     this.regulate();

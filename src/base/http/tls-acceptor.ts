@@ -92,7 +92,10 @@ export class TlsAcceptor implements Acceptor {
     return context;
   }
 
-  /** Every context must list the client CAs. A context without them would trust the system's. */
+  /**
+   * Returns the options of the TLS context for a certificate. Every context must list the client CAs. A context without
+   * them would trust the system's.
+   */
   private optionsOf({ cert, key }: CertificatePair): SecureContextOptions {
     const authorities = this.rules.requestsCertificates ? this.certificates.authorities : null;
     return { cert, key, minVersion: "TLSv1.2", ...(authorities === null ? {} : trustOptions(authorities.join("\n"))) };
@@ -172,7 +175,10 @@ export class TlsAcceptor implements Acceptor {
   }
 }
 
-/** An HTTP method starts with a capital letter, and a TLS record never does. */
+/**
+ * Whether a connection's first bytes are HTTP without TLS. An HTTP method starts with a capital letter, and a TLS
+ * record never does.
+ */
 function isPlainHttp([first = 0]: Buffer): boolean {
   return first >= 0x41 && first <= 0x5a;
 }

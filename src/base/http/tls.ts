@@ -65,7 +65,8 @@ export class CertificateFolder {
 
   /**
    * Reads the directory. `password` decrypts the private keys. Returns null if there is nothing that looks like a
-   * certificate.
+   * certificate. Throws CertificateError if the main certificate, its key or the client CAs are incomplete, unreadable
+   * or invalid.
    */
   static async open(
     directory: string,
@@ -212,8 +213,8 @@ async function whyIncomplete(directory: string, hasOthers: boolean): Promise<str
 }
 
 /**
- * Throws if a file is unreadable or contains no certificate. Otherwise the system's CAs would apply and admit other
- * clients.
+ * Reads the client CAs in a folder, or returns null if it has no files. Throws CertificateError if a file is unreadable
+ * or no file contains a certificate. Otherwise the system's CAs would apply and admit other clients.
  */
 async function authoritiesOf(folder: string): Promise<readonly string[] | null> {
   const found: string[] = [];

@@ -47,8 +47,8 @@ export class TurnBudget {
   }
 
   /**
-   * Returns null if the bytes may be spent now, or a promise to wait for. The last work of a turn may exceed the
-   * budget.
+   * Charges bytes to the budget. Returns null if the bytes may be spent now, or a promise to wait for. The last work of
+   * a turn may exceed the budget.
    */
   spend(bytes: number, by: Spender): Promise<void> | null {
     if (!this.isArmed) this.arm();

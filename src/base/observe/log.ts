@@ -9,7 +9,7 @@ type LogLevel = "debug" | "info" | "warn" | "error";
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 export interface Log {
-  /** Written only with `--debug`. */
+  /** Logs an event if the server runs with `--debug`. */
   debug(event: string, fields?: LogFields): void;
   info(event: string, fields?: LogFields): void;
   warn(event: string, fields?: LogFields): void;
@@ -50,7 +50,7 @@ export function createLog(options: LogOptions): Log {
   };
 }
 
-/** A field may repeat what a client has sent. */
+/** Shortens long text fields, because a field may repeat what a client has sent. */
 function withExcerpts(fields: LogFields): LogFields {
   const entries = Object.entries(fields);
   return Object.fromEntries(

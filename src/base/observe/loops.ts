@@ -115,7 +115,7 @@ export class Loop {
   /** The callers of `runRound` that wait for the next round. */
   private awaited: PromiseWithResolvers<void> | null = null;
 
-  /** Use `Loops.add`. */
+  /** Creates a loop in a group. Use `Loops.add` instead of calling this directly. */
   constructor(
     private readonly options: LoopOptions & Required<Pick<LoopOptions, "clock" | "onFailure">>,
     private readonly group: Group,
@@ -130,7 +130,7 @@ export class Loop {
     return this.roundBeganMs === null ? 0 : this.options.clock.elapsedMs() - this.roundBeganMs;
   }
 
-  /** Null while the loop does its work. */
+  /** How long the loop has hung or failed, and why. Null while the loop does its work. */
   get stuck(): StuckLoop | null {
     const { name, clock, hasLongRounds = false } = this.options;
     const { failures, runningMs } = this;

@@ -99,7 +99,7 @@ export function durationText(seconds: number): string {
   return minutes < 60 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }
 
-/** Null if the total is not known, or was too small. */
+/** Returns the completed fraction of a step, or null if the total is unknown or was too small. */
 function shareOf({ done, total }: ProgressStep): number | null {
   return total === null || total <= 0 || done > total ? null : done / total;
 }

@@ -47,8 +47,9 @@ export class RetryLog implements Log {
   ) {}
 
   /**
-   * `isSettling`: whether nodes are starting or stopping. A node that stays away has a warning of its own, and ends
-   * this. The cluster knows that, but is built with this log.
+   * Keeps the log quiet while `isSettling` reports that nodes are starting or stopping. A node that stays away has a
+   * warning of its own, and ends the quiet period. This is not an argument of the constructor, because the cluster is
+   * built with this log.
    */
   quietWhile(isSettling: () => boolean): void {
     assert(this.isSettling === null, "a log follows one cluster");

@@ -109,7 +109,7 @@ export class ServedRequest {
   /** The bucket counter in which this request is counted as in flight. */
   private ofBucket: ApiCounter | null = null;
 
-  /** The request is counted under `operation` until `named` is called. */
+  /** Gives a request its id and starts to time it. The request is counted under `operation` until `named` is called. */
   constructor(
     readonly exchange: HttpExchange,
     private readonly deps: ServingDeps,

@@ -101,7 +101,7 @@ export class RemoteClient {
   private readonly origin: string;
   private readonly transport: Transport;
 
-  /** Throws RemoteError Unsendable if the origin is not a URL. */
+  /** Creates a client for one server, without connecting. Throws RemoteError Unsendable if the origin is not a URL. */
   constructor(
     endpoint: RemoteEndpoint,
     deps: RemoteDeps,
@@ -163,7 +163,10 @@ export class RemoteClient {
     throw this.refused(refusal, (await readWhole(refusal.body, ERROR_BYTES_MAX)) ?? Buffer.alloc(0));
   }
 
-  /** Like `send`, and reads the whole body. One of more than `bytesMax` is a BadResponse. */
+  /**
+   * Sends a request and reads the whole response. Throws like `send`, and RemoteError BadResponse if the body exceeds
+   * `bytesMax`.
+   */
   async call(request: RemoteRequest, bytesMax = responseBytesMax(request)): Promise<WholeResponse> {
     using response = await this.send(request);
     const body = await readWhole(response.body, bytesMax);
@@ -171,7 +174,10 @@ export class RemoteClient {
     return { status: response.status, headers: response.headers, body };
   }
 
-  /** Like `call`, for a response that is an XML document with this root. */
+  /**
+   * Sends a request and parses the response as an XML document with this root. Throws like `call`. Also throws
+   * RemoteError Refused for an error document in a successful response, and BadResponse for any other body.
+   */
   async callXml(request: RemoteRequest, root: string | RegExp): Promise<WholeResponse & { readonly xml: XmlElement }> {
     const response = await this.call(request);
     const xml = await longDocumentIn(response.body, new Pace(this.clock));
@@ -267,7 +273,7 @@ class Attempt {
     }
   }
 
-  /** A transport may have explained the failure already. */
+  /** Wraps a connection failure in a RemoteError, unless the transport has done so already. */
   private unreachable(cause: unknown): RemoteError {
     if (cause instanceof RemoteError) return cause;
     const { text } = connectionFailureOf(cause);
@@ -429,7 +435,10 @@ function isLongId(id: string | undefined): boolean {
   return id !== undefined && id.length > ID_LENGTH_MAX;
 }
 
-/** Servers keep a slow response alive with white space, also before the XML declaration. */
+/**
+ * Returns the text of a body from its first "<" on. Servers keep a slow response alive with white space, also before
+ * the XML declaration.
+ */
 function xmlTextOf(body: Buffer): string {
   return body.toString("utf8", Math.max(0, body.indexOf("<")));
 }

@@ -76,7 +76,10 @@ export function listPageIn(xml: XmlElement, bytes: number): RemotePage {
   };
 }
 
-/** Returns a function that reads a key from the child `name` of an element of this listing, and decodes the key. */
+/**
+ * Returns a function that reads a key from the child `name` of an element of this listing, and decodes the key. That
+ * function throws RemoteError BadResponse if the key's encoding is invalid.
+ */
 export function keyReaderOf(listing: XmlElement): (parent: XmlElement, name: string) => string {
   const isEncoded = textOf(listing, "EncodingType") === "url";
 

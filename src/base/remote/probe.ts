@@ -95,7 +95,10 @@ export async function probeTarget(
   return { ...factsOf(isSherd ? "sherd" : "minio"), putRefusal: refusalOf(put), deleteRefusal: refusalOf(marker) };
 }
 
-/** The check is passed by a refusal with this code: the server has verified signature and rights, and stopped there. */
+/**
+ * Whether the permission check has passed. The server reports success as a refusal with a special code: it has verified
+ * signature and rights, and stopped there.
+ */
 function isPassed(outcome: string | RemoteError): boolean {
   return outcome instanceof RemoteError && outcome.s3Code === "ReplicationPermissionCheck";
 }

@@ -19,7 +19,10 @@ export class RemoteBucket {
     readonly name: string,
   ) {}
 
-  /** Returns the object's headers, or null if the key or version does not exist. */
+  /**
+   * Returns the object's headers, or null if the key or version does not exist. Throws RemoteError for any other
+   * failure.
+   */
   async head(key: string, options: ObjectOptions = {}): Promise<ReadonlyMap<string, string> | null> {
     try {
       return (await this.client.call(this.request("HEAD", key, options))).headers;
@@ -29,19 +32,22 @@ export class RemoteBucket {
     }
   }
 
+  /** Starts to download an object. Throws RemoteError if the request fails, also if the object does not exist. */
   get(key: string, options: ObjectOptions = {}): Promise<StreamedResponse> {
     return this.client.send(this.request("GET", key, options));
   }
 
+  /** Uploads an object in one request. Throws RemoteError if the request fails. */
   put(key: string, body: RemoteRequest["body"], options: ObjectOptions = {}): Promise<WholeResponse> {
     return this.client.call({ ...this.request("PUT", key, options), body });
   }
 
+  /** Deletes an object or a version. Throws RemoteError if the request fails. */
   delete(key: string, options: ObjectOptions = {}): Promise<WholeResponse> {
     return this.client.call(this.request("DELETE", key, options));
   }
 
-  /** Reads one page of a listing. */
+  /** Reads one page of a listing. Throws RemoteError if the request fails or the page is invalid. */
   async list(request: RemoteListRequest, options: CallOptions = {}): Promise<RemotePage> {
     const root = request.scope === "versions" ? "ListVersionsResult" : "ListBucketResult";
     const get = { ...options, method: "GET", bucket: this.name, query: listQuery(request) } as const;
@@ -49,7 +55,10 @@ export class RemoteBucket {
     return listPageIn(xml, body.length);
   }
 
-  /** Yields pages for as long as the server names a next one. A server that is not trusted may do so for ever. */
+  /**
+   * Yields pages for as long as the server names a next one. A server that is not trusted may do so for ever. Throws
+   * like `list`.
+   */
   async *pages(request: RemoteListRequest, options: CallOptions = {}): AsyncGenerator<RemotePage> {
     let { position } = request;
     do {
@@ -59,7 +68,7 @@ export class RemoteBucket {
     } while (position !== undefined);
   }
 
-  /** Begins a multipart upload. */
+  /** Begins a multipart upload. Throws RemoteError if the request fails or the response has no upload id. */
   async upload(key: string, { versionId, ...options }: ObjectOptions = {}): Promise<RemoteUpload> {
     const post = { ...options, method: "POST", bucket: this.name, key, query: { uploads: "", versionId } } as const;
     const { xml } = await this.client.callXml(post, "InitiateMultipartUploadResult");
@@ -74,7 +83,10 @@ export class RemoteBucket {
     return new RemoteUpload(this.client, { bucket: this.name, key }, id);
   }
 
-  /** Returns the incomplete uploads of a key that begins no other key. One page of them is read. */
+  /**
+   * Returns the incomplete uploads of a key that begins no other key. One page of them is read. Throws RemoteError if
+   * the request fails.
+   */
   async uploadsOf(key: string, options: CallOptions = {}): Promise<RemoteUpload[]> {
     const get = { ...options, method: "GET", bucket: this.name, query: { uploads: "", prefix: key } } as const;
     const { xml } = await this.client.callXml(get, "ListMultipartUploadsResult");

@@ -31,7 +31,7 @@ export class RemoteUpload {
     readonly id: string,
   ) {}
 
-  /** `number` counts from 1. */
+  /** Uploads one part. `number` counts from 1. Throws RemoteError if the request fails. */
   async putPart(number: number, body: RemoteRequest["body"], options: PartOptions = {}): Promise<UploadedPart> {
     const { algorithm, ...call } = options;
     const query = { uploadId: this.id, partNumber: String(number) };
@@ -41,7 +41,10 @@ export class RemoteUpload {
     return { number, etag: headers.get("etag") ?? "", checksum };
   }
 
-  /** Yields the parts that the server has. If it lists them in too many pages, the last ones are missing. */
+  /**
+   * Yields the parts that the server has. If it lists them in too many pages, the last ones are missing. Throws
+   * RemoteError if a request fails.
+   */
   async *parts({ algorithm, ...call }: PartOptions = {}): AsyncGenerator<ListedPart> {
     for (let marker = 0, pages = 0; marker < PARTS_MAX && pages < LISTED_PAGES_MAX; pages++) {
       const query = { uploadId: this.id, "part-number-marker": String(marker) };
@@ -62,7 +65,9 @@ export class RemoteUpload {
     }
   }
 
-  /** Makes the object of these parts, which are in the order of their numbers. */
+  /**
+   * Makes the object of these parts, which are in the order of their numbers. Throws RemoteError if the request fails.
+   */
   complete(parts: readonly UploadedPart[], { algorithm, ...call }: PartOptions = {}): Promise<WholeResponse> {
     const elements = parts.map((part) => elementOf(part, algorithm));
     const body = Buffer.from(writeElement(["CompleteMultipartUpload", elements]));
@@ -71,7 +76,7 @@ export class RemoteUpload {
     return this.client.callXml(post, "CompleteMultipartUploadResult");
   }
 
-  /** Removes the upload and its parts. */
+  /** Removes the upload and its parts. Throws RemoteError if the request fails. */
   abort(options: CallOptions = {}): Promise<WholeResponse> {
     return this.client.call({ ...options, ...this.object, method: "DELETE", query: { uploadId: this.id } });
   }

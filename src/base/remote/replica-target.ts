@@ -64,7 +64,10 @@ export class ReplicaTarget {
     private readonly keepsAnyKey = false,
   ) {}
 
-  /** Throws Unsendable if a request for the key could read, replace or remove the versions of another key. */
+  /**
+   * Checks that the target can store the key safely. Throws RemoteError Unsendable if a request for the key could read,
+   * replace or remove the versions of another key.
+   */
   requireKey(key: string): void {
     if (this.keepsAnyKey || !isAmbiguousKey(key)) return;
 
@@ -121,7 +124,7 @@ export class ReplicaTarget {
     }
   }
 
-  /** Stores a delete marker. */
+  /** Stores a delete marker. Throws RemoteError if a request fails, or if `requireKey` refuses the key. */
   async putMarker(marker: VersionRef, signal?: AbortSignal): Promise<PutResult> {
     const { key, versionId } = marker;
     this.requireKey(key);
@@ -139,7 +142,10 @@ export class ReplicaTarget {
     return { outcome: "stored", versionId };
   }
 
-  /** Removes a version or a delete marker. It succeeds if there is none. `modTimeNs` is that of the version. */
+  /**
+   * Removes a version or a delete marker. It succeeds if there is none. `modTimeNs` is that of the version. Throws
+   * RemoteError if a request fails, or if `requireKey` refuses the key.
+   */
   async purge({ key, versionId, modTimeNs, holdTimeNs }: Purge, signal?: AbortSignal): Promise<void> {
     this.requireKey(key);
 
@@ -158,7 +164,10 @@ export class ReplicaTarget {
     }
   }
 
-  /** Sends tags, retention and hold of a version. Returns "missing" if the target does not have the version. */
+  /**
+   * Sends tags, retention and hold of a version. Returns "missing" if the target does not have the version. Throws
+   * RemoteError if a request fails, or if `requireKey` refuses the key.
+   */
   async copySettings(replica: Replica, signal?: AbortSignal): Promise<"copied" | "missing"> {
     this.requireKey(replica.key);
 
@@ -173,7 +182,10 @@ export class ReplicaTarget {
     }
   }
 
-  /** Sends the settings of a version that may not have arrived yet, and the version itself if it has not. */
+  /**
+   * Sends the settings of a version that may not have arrived yet, and the version itself if it has not. Throws like
+   * `copySettings` and `put`.
+   */
   async sendSettings(replica: Replica, content: ReplicaContent, options: PutOptions = {}): Promise<PutResult> {
     if ((await this.copySettings(replica, options.signal)) === "copied") {
       return { outcome: "present", versionId: replica.versionId };
@@ -185,7 +197,10 @@ export class ReplicaTarget {
     return result;
   }
 
-  /** Returns what the target itself has under this id, or null. */
+  /**
+   * Returns what the target itself has under this id, or null. Throws RemoteError if a request fails, or if
+   * `requireKey` refuses the key.
+   */
   async head(key: string, versionId: string, signal?: AbortSignal): Promise<RemoteVersion | null> {
     this.requireKey(key);
 
@@ -228,7 +243,10 @@ export class ReplicaTarget {
     }
   }
 
-  /** A server that ignores `?versionId` responds with 200 as well. Later deletes and changes would then miss. */
+  /**
+   * Returns the result of a write, after checking that a sherd or MinIO target has kept the version id. A server that
+   * ignores `?versionId` responds with 200 as well. Later deletes and changes would then miss.
+   */
   private stored(version: VersionRef, { headers }: WholeResponse): PutResult {
     const versionId = headers.get("x-amz-version-id") ?? "null";
     if (this.kind === "s3" || versionId === version.versionId) return { outcome: "stored", versionId };
@@ -237,8 +255,9 @@ export class ReplicaTarget {
   }
 
   /**
-   * MinIO's copy rewrites an SSE-S3 or SSE-KMS version, and sometimes a multipart one, which changes its ETag. Those
-   * get their settings by the ordinary operations, if the credentials allow them.
+   * Sends the settings of a version to a MinIO target. MinIO's copy rewrites an SSE-S3 or SSE-KMS version, and
+   * sometimes a multipart one, which changes its ETag. Those get their settings by the ordinary operations, if the
+   * credentials allow them.
    */
   private async copyAtMinio(replica: Replica, signal: AbortSignal | undefined): Promise<void> {
     if (replica.parts !== null || SSE in replica.headers) {
@@ -314,7 +333,7 @@ export class ReplicaTarget {
   }
 }
 
-/** `tags` is URL-encoded. */
+/** Builds a Tagging document from URL-encoded tags. */
 function taggingOf(tags: string): XmlContent {
   const elements = [...new URLSearchParams(tags)].map(([name, value]): XmlContent => {
     return [

@@ -59,7 +59,10 @@ export class ReplicaUpload {
     this.bucket = new RemoteBucket(target.client, target.bucket);
   }
 
-  /** `headers` are those of the version. Returns the response to CompleteMultipartUpload. Throws RemoteError. */
+  /**
+   * Sends the version in parts, and resumes an earlier upload if possible. `headers` are the version's headers. Returns
+   * the response to CompleteMultipartUpload. Throws RemoteError if a request fails.
+   */
   async run(headers: Record<string, string>, content: ReplicaContent): Promise<WholeResponse> {
     const parts = this.replica.parts ?? [];
     const resumed = await this.resume();

@@ -4,7 +4,7 @@ import { EXECUTABLE_PATH } from "./process-life.ts";
 
 export interface ChildProcess {
   readonly pid: number;
-  /** Does nothing if the child has ended. */
+  /** Sends a message to the child, unless the child has ended. */
   send(message: unknown): void;
   /** Resolves with the exit code or the name of the signal. */
   readonly exited: Promise<string>;
@@ -48,7 +48,10 @@ export function parentFlag(pid: number): string {
   return `--parent=${pid}`;
 }
 
-/** Bun connects an ignored stream to /dev/null, and cannot start the child in a root that has no /dev. */
+/**
+ * Chooses the mode of a standard stream that the child does not use. Bun connects an ignored stream to /dev/null, and
+ * cannot start the child in a root that has no /dev.
+ */
 function unusedStream(): "ignore" | "inherit" {
   return existsSync("/dev/null") ? "ignore" : "inherit";
 }
@@ -99,7 +102,10 @@ export interface ParentProcess {
   readonly disconnected: Promise<void>;
 }
 
-/** In a child process. Signals are ignored: a terminal or systemd sends them to both, and the parent decides. */
+/**
+ * Connects a child process to its parent. Signals are ignored: a terminal or systemd sends them to both, and the parent
+ * decides.
+ */
 export function connectToParent(onMessage: (message: unknown) => void): ParentProcess {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => undefined);
   process.on("message", onMessage);

@@ -21,9 +21,9 @@ export interface Connection {
 }
 
 export interface ConnectionEnd {
-  /** The bytes are valid only until this returns. */
+  /** Called when bytes have arrived. The bytes are valid only until this returns. */
   received(bytes: Uint8Array): void;
-  /** All written bytes have been sent. */
+  /** Called when all written bytes have been sent. */
   drained(): void;
   /** Called once, whichever side closed the connection, and never from within `start`. */
   closed(): void;

@@ -17,7 +17,7 @@ export interface DirectoryEntry {
   readonly isDirectory: boolean;
 }
 
-/** `error` is the errno, or 0. After an error all facts are 0. */
+/** Returns the facts of a file or directory. `error` is the errno, or 0. After an error all facts are 0. */
 export async function stat(disk: Disk, path: string, light = false): Promise<FileFacts & { readonly error: number }> {
   const bytes = new Uint8Array(new ArrayBuffer(STAT_BYTES));
   const { error } = await disk.run([step.stat(path, bytes)], light);

@@ -11,7 +11,7 @@ export const WINDOW_AT = { ceiling: 8, text: 264 } as const;
 export class NameWindow {
   readonly memory: Buffer;
 
-  /** `bytes`: at least 4,096. */
+  /** Allocates a window of `bytes` bytes, which must be at least 4,096. */
   constructor(bytes: number) {
     this.memory = Buffer.from(new ArrayBuffer(bytes - (bytes % 4)));
   }

@@ -97,15 +97,21 @@ export interface OrderedTable {
   write(batch: TableBatch): Promise<Written>;
   /** Resolves when all earlier batches are durable. */
   sync(): Promise<void>;
-  /** Returns false if the file is damaged. A file that is too large to be read in a few seconds is not checked. */
+  /**
+   * Checks the integrity of the table's file. Returns false if the file is damaged. A file that is too large to be read
+   * in a few seconds is not checked.
+   */
   check(): Promise<boolean>;
   close(): Promise<void>;
 }
 
 export interface Tables {
-  /** Throws TableError, also for a file of another version. */
+  /** Opens an existing table. Throws TableError if the file cannot be opened, or has another version. */
   open(path: string): Promise<OrderedTable | "absent" | "damaged">;
-  /** Makes an empty table and replaces an existing one. The directory must exist. */
+  /**
+   * Makes an empty table and replaces an existing one. The directory must exist. Throws TableError if the file cannot
+   * be created.
+   */
   create(path: string): Promise<OrderedTable>;
   close(): Promise<void>;
 }

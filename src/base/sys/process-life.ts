@@ -79,9 +79,10 @@ const TIGHT_BYTES = 1024 * 1024 * 1024;
 const OPTIMIZING_BYTES = 384 * 1024 * 1024;
 
 /**
- * Buffers of finished requests stay until the next collection, and their pages until the allocator purges them. Both
- * grow with the rate of requests, so a tight limit makes both come sooner (ADR 0016). The engine derives the size at
- * which it collects from the size of the machine's memory.
+ * Returns the engine's and the allocator's options for a tight memory limit. Buffers of finished requests stay until
+ * the next collection, and their pages until the allocator purges them. Both grow with the rate of requests, so a tight
+ * limit makes both come sooner (ADR 0016). The engine derives the size at which it collects from the size of the
+ * machine's memory.
  */
 function tightOptions(limitBytes: number): Record<string, string> {
   return {

@@ -48,7 +48,10 @@ function guarded(disk: Disk): Disk {
   };
 }
 
-/** A file that is opened for reading and writing, as a segment of the commit log is, can still be read. */
+/**
+ * Turns a step that opens a file for reading and writing into a read-only open, so that files such as the segments of
+ * the commit log can still be read.
+ */
 function forReading(one: Step): Step {
   return one.op === Op.open && one.a[1] === READ_WRITE ? step.openRead(one.a[0] as string, one.flags) : one;
 }

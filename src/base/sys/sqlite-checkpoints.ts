@@ -83,7 +83,7 @@ export class Checkpoints {
     return endsAtCheckpoint || followsCheckpoint;
   }
 
-  /** Call this in every transaction. */
+  /** Stores a new transaction id and the current label in the database. Call this in every transaction. */
   recordTransaction(): void {
     const value = JSON.stringify({ id: crypto.randomUUID(), label: this.label });
     this.db.query("insert or replace into notes values (?1, ?2)").run(TRANSACTION_NOTE, value);
@@ -99,7 +99,10 @@ export class Checkpoints {
     if (isCopied) this.db.run("pragma wal_checkpoint(truncate)");
   }
 
-  /** Call this after the database is closed: closing any descriptor of a file releases SQLite's locks on the file. */
+  /**
+   * Closes the file descriptor. Call this after the database is closed: closing any descriptor of a file releases
+   * SQLite's locks on the file.
+   */
   close(): void {
     closeSync(this.descriptor);
   }
@@ -123,7 +126,10 @@ export class Checkpoints {
     return this.checkpoint("noop").log;
   }
 
-  /** `log` counts the pages in the WAL, and `checkpointed` the pages that have been copied. */
+  /**
+   * Runs SQLite's `wal_checkpoint` and returns its counters. `log` counts the pages in the WAL, and `checkpointed` the
+   * pages that have been copied.
+   */
   private checkpoint(mode: "passive" | "noop"): Record<"busy" | "log" | "checkpointed", number> {
     return this.db.query(`pragma wal_checkpoint(${mode})`).get() as Record<"busy" | "log" | "checkpointed", number>;
   }

@@ -20,7 +20,7 @@ export interface PeekedSums {
   readonly isBehind: boolean;
 }
 
-/** Null if the file is missing or unreadable. */
+/** Reads the sums and notes of a table's file. Returns null if the file is missing or unreadable. */
 export function peekSums(path: string): PeekedSums | null {
   return peek(path, (db) => ({
     sums: new Map(db.query("select id, total(amount) from sums group by id").values() as [number, number][]),

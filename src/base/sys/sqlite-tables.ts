@@ -42,7 +42,7 @@ export interface CachedReadLayer {
   readonly extension: { readonly library: string; readonly entryPoint: string };
   readonly layer: string;
   readonly writerLayer: string;
-  /** From `start` to `stop`, a read that would wait for the drive fails. */
+  /** Restricts reads to the page cache: until `stop`, a read that would wait for the drive fails. */
   start(): void;
   stop(): void;
   /** Returns the part of the file whose read failed, or null. */

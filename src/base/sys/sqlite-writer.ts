@@ -34,7 +34,10 @@ class SecondaryIndex {
 
   constructor(private readonly db: Database) {}
 
-  /** Both lists are JSON; null means none. Rows in both are not touched. */
+  /**
+   * Replaces the secondary rows in `before` by the rows in `after`. Both lists are JSON; null means none. Rows in both
+   * are not touched.
+   */
   replace(before: string | null, after: string | null): void {
     if (before === after) return;
     const old = byIdentity(before);

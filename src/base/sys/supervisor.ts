@@ -9,7 +9,7 @@ const EXTENSION_US = 60_000_000;
 export class Supervisor {
   private timer: ReturnType<typeof setInterval> | null = null;
 
-  /** `send` passes a state on, in the form of sd_notify(3). */
+  /** Creates a reporter to the service manager. `send` passes a state on, in the form of sd_notify(3). */
   constructor(private readonly send: (state: string) => void) {}
 
   starting(): void {

@@ -19,7 +19,7 @@ export interface FileEntry {
 /** The problem of a link that leads nowhere. */
 export class BrokenLink extends Error {}
 
-/** Follows links. Returns null if nothing is there. */
+/** Returns the status of a file, following links, or null if nothing is there. Throws any other system error. */
 export async function statOf(path: string): Promise<Stats | null> {
   try {
     return await stat(path);
@@ -56,7 +56,10 @@ async function entryOf(folder: string, entry: Dirent): Promise<FileEntry | null>
   }
 }
 
-/** A cycle of links is thrown: going on could copy the same files without end. */
+/**
+ * Returns the entry for a path that cannot be read. A cycle of links is thrown: going on could copy the same files
+ * without end.
+ */
 function unreadable(key: string, error: unknown): FileEntry {
   if (codeOf(error) === "ELOOP") throw error;
   return { key, size: 0, modTimeMs: 0, problem: error as Error };
@@ -66,7 +69,10 @@ function codeOf(error: unknown): string | undefined {
   return (error as { readonly code?: string }).code;
 }
 
-/** Yields all files below a folder, and what cannot be read, in the order of keys. A cycle of links ends in ELOOP. */
+/**
+ * Yields all files below a folder, and what cannot be read, in the order of keys. Throws the system's error if the
+ * folder itself is unreadable, and ELOOP for a cycle of links.
+ */
 export async function* filesBelow(folder: string, links: FolderLinks, above = ""): AsyncGenerator<FileEntry> {
   let entries: FileEntry[];
   try {
@@ -98,7 +104,8 @@ export async function* readPieces(path: string): AsyncGenerator<Uint8Array> {
 /**
  * Writes a file under a temporary name, syncs it and renames it, so the path never has a part of the content. A file
  * that is replaced passes its permissions on, unless `mode` is given. Missing folders are made. A device or a pipe,
- * such as /dev/null, is written to and not replaced.
+ * such as /dev/null, is written to and not replaced. Throws the errors of `pieces` and of the file system, after
+ * removing the temporary file.
  */
 export async function replaceFile(
   path: string,
@@ -125,12 +132,18 @@ export async function replaceFile(
   }
 }
 
-/** Returns false for a folder, a device or a pipe, and for /dev/stdout even if that is redirected to a file. */
+/**
+ * Whether a path names a regular file. Returns false for a folder, a device or a pipe, and for /dev/stdout even if that
+ * is redirected to a file.
+ */
 export function isRegularFile(path: string, found: Stats): boolean {
   return found.isFile() && !/^\/dev\/(?:std|fd\/)/.test(path);
 }
 
-/** Syncs all folders above an absolute path, so that a new file and its new folders survive a power loss. */
+/**
+ * Syncs all folders above an absolute path, so that a new file and its new folders survive a power loss. Skips folders
+ * that do not permit or support a sync, and throws any other system error.
+ */
 export async function syncFoldersAbove(path: string): Promise<void> {
   for (let child = path; child !== dirname(child); child = dirname(child)) {
     try {
@@ -147,12 +160,15 @@ export async function removeFile(path: string): Promise<void> {
   await unlink(path);
 }
 
-/** Also makes the folders above it. It may exist. */
+/** Creates a folder and its parents, unless they exist. Throws the system's error if that fails. */
 export async function makeFolder(path: string): Promise<void> {
   await mkdir(path, { recursive: true });
 }
 
-/** Sets the permissions and the time of the last change of a regular file. What is NaN stays as it is. */
+/**
+ * Sets the permissions and the time of the last change of a regular file. What is NaN stays as it is. Throws the
+ * system's error if the file cannot be changed.
+ */
 export async function setAttributes(path: string, mode: number, modTimeMs: number): Promise<void> {
   const found = await statOf(path);
   if (found?.isFile() !== true) return;

@@ -6,7 +6,7 @@
 import { parseIpRange } from "./ip-range.ts";
 
 export interface Destinations {
-  /** False also if the text is not a URL. */
+  /** Whether the server may connect to this URL. A text that is not a URL is never allowed. */
   allows(url: string): boolean;
 }
 

@@ -16,7 +16,10 @@ import { FormatError } from "../format-error.ts";
 /** A newer release has written the document. It is no FormatError, because callers replace what is damaged. */
 export class NewerDocumentError extends OperatingError<"NewerDocument"> {}
 
-/** For a `catch` that confines the refusal to one document. Throws every other error again. */
+/**
+ * Returns a NewerDocumentError, and rethrows any other error. Use it in a `catch` that confines the refusal to one
+ * document.
+ */
 export function newerOrThrow(error: unknown): NewerDocumentError {
   if (error instanceof NewerDocumentError) return error;
   throw error;
@@ -53,11 +56,14 @@ export interface SealedDocuments {
 
 /** One document. Its methods throw what the store and `decode` throw. */
 export interface StoredDocument<T> {
-  /** Null: there is none. */
+  /** Reads the document, or returns null if there is none. Throws the errors of the store and of `decode`. */
   read(): Promise<T | null>;
   /** Stores the document without reading the path. For one that may exist, use `change`. */
   write(value: T): Promise<void>;
-  /** Compare-and-swap. `edit` may be called several times, and may throw. */
+  /**
+   * Changes the document by compare-and-swap. `edit` may be called several times, and may throw. Also throws the errors
+   * of the store and of `decode`.
+   */
   change(edit: (current: T | null) => T | "keep" | "remove"): Promise<void>;
   /** Removes the document unread, whatever its version: what it describes is gone. */
   remove(): Promise<void>;
@@ -87,7 +93,10 @@ export class DocumentType<T extends object> {
     return Buffer.from(JSON.stringify(document, (_, inner: unknown) => withUnknownFields(inner)));
   }
 
-  /** Like `parse`. Null: there is no document, or a damaged one that counts as absent. */
+  /**
+   * Parses a document that may be absent. Returns null if there is no document, or a damaged document that counts as
+   * absent. Otherwise it throws like `parse`.
+   */
   decode(bytes: Uint8Array | null, path = this.spec.name): T | null {
     try {
       return bytes === null ? null : this.parse(bytes, path);
@@ -97,7 +106,10 @@ export class DocumentType<T extends object> {
     }
   }
 
-  /** Throws FormatError and NewerDocumentError. They name `path` and quote no content, which may be secret. */
+  /**
+   * Parses and validates a document. Throws FormatError if it is damaged, and NewerDocumentError if it needs a newer
+   * release. The errors name `path` and quote no content, which may be secret.
+   */
   parse(bytes: Uint8Array, path = this.spec.name): T {
     const reading = this.read(bytes);
     if (reading.kind === "damaged") throw new FormatError(`${path} is damaged`);
@@ -174,7 +186,10 @@ function unwrap(bytes: Uint8Array): { readonly version: number; readonly fields:
   return typeof version === "number" && Number.isInteger(version) && version >= 1 ? { version, fields } : null;
 }
 
-/** A word may be the value of an enum, the tag of a union, or a key of a record whose keys are an enum. */
+/**
+ * Whether a validation issue is about a word that the schema does not know. A word may be the value of an enum, the tag
+ * of a union, or a key of a record whose keys are an enum.
+ */
 function isUnknownWord(issue: z.core.$ZodIssue): boolean {
   if (issue.code === "invalid_value") return typeof issue.input === "string";
   if (issue.code === "unrecognized_keys") return true;
@@ -202,7 +217,7 @@ function withUnknownFields(value: unknown): unknown {
   return isObject(value) && value[UNKNOWN] !== undefined ? { ...value, ...value[UNKNOWN] } : value;
 }
 
-/** Arrays count. */
+/** Whether the value is an object or an array. */
 function isObject(value: unknown): value is Fields {
   return typeof value === "object" && value !== null;
 }

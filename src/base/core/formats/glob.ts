@@ -18,7 +18,7 @@ export class Glob {
   /** Length of the shortest text that can match. */
   private readonly lengthMin: number;
 
-  /** `runs` are the parts of the pattern between the stars. */
+  /** Creates a matcher. `runs` are the parts of the pattern between the stars. */
   constructor(private readonly runs: readonly Run[]) {
     this.first = runs[0] as Run;
     this.last = runs[runs.length - 1] as Run;
@@ -75,7 +75,10 @@ class Run {
     return this.holes === null ? 1 : wordsFor(this.length);
   }
 
-  /** Without holes, the engine compares and searches many characters in a step. */
+  /**
+   * The cost of comparing this run with a text at one position, in steps. Without holes, the engine compares and
+   * searches many characters in a step.
+   */
   get stepsToCompare(): number {
     return this.holes === null ? 1 + (this.length >> 6) : this.length;
   }

@@ -26,7 +26,7 @@ export class MsgpackWriter {
   #view: DataView | null = null;
   #length = 0;
 
-  /** `version`: of the format that is written, for codecs that have several. */
+  /** Creates an empty writer. `version` is the version of the format to write, for codecs that have several. */
   constructor(
     capacityBytes = 768,
     readonly version: number = NEWEST,
@@ -249,7 +249,10 @@ export class LentBytes {
   }
 }
 
-/** Reads msgpack from `bytes`, between `offset` and `end`. Every method advances `offset` past what it read. */
+/**
+ * Reads msgpack from `bytes`, between `offset` and `end`. Every method advances `offset` past what it read, and throws
+ * FormatError if the input ends early, or if the value has another type or is out of range.
+ */
 export class MsgpackReader {
   readonly bytes: Uint8Array;
   offset: number;

@@ -5,7 +5,10 @@
 
 export class RepeatedNameError extends SyntaxError {}
 
-/** Like `JSON.parse`. Throws SyntaxError; for a repeated name RepeatedNameError, which quotes only that name. */
+/**
+ * Parses JSON, and refuses objects that repeat a name. Throws SyntaxError for invalid JSON. For a repeated name it
+ * throws RepeatedNameError, which quotes only that name.
+ */
 export function parseStrictJson(text: string): unknown {
   const value: unknown = JSON.parse(text);
 

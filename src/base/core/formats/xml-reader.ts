@@ -46,7 +46,7 @@ class Open {
   text = "";
   children: XmlElement[] | null = null;
 
-  /** `tag` is the name with its namespace prefix. */
+  /** Creates an empty element. `tag` is the name with its namespace prefix. */
   constructor(readonly tag: string) {}
 
   closed(): XmlElement {

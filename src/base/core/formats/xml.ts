@@ -9,7 +9,10 @@ export function parseXmlDocument(bytes: Uint8Array, root: string): XmlElement {
   return named(readXml(utf8(bytes)), root);
 }
 
-/** Parses a long document in pieces and awaits `pause` between them. */
+/**
+ * Parses a long document in pieces and awaits `pause` between them. Throws FormatError unless the document is
+ * well-formed XML in UTF-8 with this root.
+ */
 export async function parseLongXmlDocument(
   bytes: Uint8Array,
   root: string,

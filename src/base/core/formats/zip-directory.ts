@@ -62,7 +62,10 @@ export interface ZipDirectoryEntry {
 export type DirectoryEnd =
   { readonly kind: "place"; readonly place: DirectoryExtent } | { readonly kind: "zip64"; readonly at: number };
 
-/** Finds the directory by the last bytes of the archive: TAIL_BYTES_MAX, or the whole archive if it is shorter. */
+/**
+ * Finds the directory by the last bytes of the archive: TAIL_BYTES_MAX, or the whole archive if it is shorter. Throws
+ * ZipError if the end record is missing or invalid, or the directory is too large.
+ */
 export function findDirectory(tail: Uint8Array, archiveBytes: number): DirectoryEnd {
   const view = viewOf(tail);
   for (let at = tail.length - END_BYTES; at >= 0; at--) {
@@ -88,7 +91,10 @@ export function findDirectory(tail: Uint8Array, archiveBytes: number): Directory
   throw new ZipError("there is no end of a central directory");
 }
 
-/** Finds the directory by the zip64 end record, which is `at` this offset of the archive. */
+/**
+ * Finds the directory by the zip64 end record, which is `at` this offset of the archive. Throws ZipError if the record
+ * is invalid, or the directory is too large.
+ */
 export function findDirectory64(record: Uint8Array, at: number): DirectoryExtent {
   const view = viewOf(record);
   if (record.length < ZIP64_END_BYTES || view.getUint32(0, true) !== ZIP64_END_SIGNATURE) {
@@ -128,6 +134,7 @@ export class DirectoryParser {
     private readonly visit: (member: ZipDirectoryEntry) => void,
   ) {}
 
+  /** Parses the next bytes of the directory. Throws ZipError if a record is invalid. */
   push(bytes: Uint8Array): void {
     let rest = bytes;
     if (this.held.length > 0) {
@@ -155,7 +162,7 @@ export class DirectoryParser {
     this.held = rest.slice(at);
   }
 
-  /** Call after the last byte. Throws if the directory is incomplete. */
+  /** Checks that the whole directory was read, and throws ZipError otherwise. Call it after the last byte. */
   end(): void {
     const { records, isZip64 } = this.place;
     if (this.held.length > 0) throw new ZipError("the central directory ends within a record");
@@ -221,7 +228,10 @@ function withZip64(recorded: Numbers, extra: Uint8Array): Numbers {
   return recorded; // the number is exactly 0xffffffff, in an archive without zip64
 }
 
-/** Returns the length of a local header. It can differ from the directory's record, so it must be read. */
+/**
+ * Returns the length of a local header. It can differ from the directory's record, so it must be read. Throws ZipError
+ * if the header is invalid.
+ */
 export function localHeaderBytes(header: Uint8Array): number {
   const view = viewOf(header);
   if (header.length < LOCAL_HEADER_BYTES || view.getUint32(0, true) !== LOCAL_HEADER_SIGNATURE) {

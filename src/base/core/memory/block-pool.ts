@@ -191,7 +191,7 @@ export class BlockPool implements Lender {
     return list.pop();
   }
 
-  /** Called by Block when its last holder disposes it. */
+  /** Takes back a block's memory. Block calls this when its last holder disposes it. */
   reclaim(block: Block): void {
     const { bytes } = block;
     const size = bytes.length;
@@ -214,7 +214,7 @@ export class BlockPool implements Lender {
     if (this.lentBytes === 0) this.freeKept(() => this.keptBytes > IDLE_BYTES);
   }
 
-  /** Called by Block when only hung drives still hold it. */
+  /** Counts a block as stray, and releases its client's share. Block calls this when only hung drives still hold it. */
   writeOff(block: Block): void {
     if (this.strays.has(block)) return;
     this.countOut(block);

@@ -12,7 +12,10 @@ export class SlowClients extends MemoryPressure {
   /** Callback that preempts a response → the client whose memory it holds. Ordered by the start of the wait. */
   private readonly waiting = new Map<() => void, Client>();
 
-  /** `pools` are the pools that the responses take their memory from. */
+  /**
+   * Creates the record of the responses that wait for slow clients. `pools` are the pools that the responses take their
+   * memory from.
+   */
   constructor(pools: readonly BlockPool[]) {
     super([]);
     this.share(pools);

@@ -42,7 +42,7 @@ export class SpareBuffers {
   }
 }
 
-/** Powers of two up to GRAIN, and its multiples from there on. */
+/** Rounds a size up to a size class: a power of two up to GRAIN, and a multiple of GRAIN above that. */
 function sizeFor(bytes: number): number {
   if (bytes > GRAIN) return Math.ceil(bytes / GRAIN) * GRAIN;
   return bytes <= SMALL_BYTES ? SMALL_BYTES : 2 ** (32 - Math.clz32(bytes - 1));

@@ -31,6 +31,7 @@ export class ByteReader {
     return into;
   }
 
+  /** Discards the next `bytes` bytes. Throws FormatError if the data end earlier. */
   async skip(bytes: number): Promise<void> {
     for (let left = bytes; left > 0; ) {
       if (this.at === this.piece.length && !(await this.more())) throw new FormatError("unexpected end of data");

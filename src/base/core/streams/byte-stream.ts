@@ -27,7 +27,10 @@ export interface ChunkDecoding {
   readonly memory: Uint8Array;
   /** How many bytes the thread may take from the socket. It counts them down. */
   rawBytesLeft: number;
-  /** Must be awaited before the thread starts. Throws if an earlier chunk has a wrong signature. */
+  /**
+   * Prepares the decoding for a native thread, and must be awaited before that thread starts. Throws if an earlier
+   * chunk has a wrong signature.
+   */
   prepare(): Promise<void>;
 }
 
@@ -48,7 +51,7 @@ export interface SocketLoan {
   /** The loan is to end after about this many bytes, or after waiting this long for the client. */
   readonly bytesMax: number;
   readonly waitMs: number;
-  /** Called once, when no thread will touch the descriptor again. */
+  /** Ends the loan and reports what was sent. Call it once, when no thread will touch the descriptor again. */
   end(sent: SentOnLoan): void;
 }
 

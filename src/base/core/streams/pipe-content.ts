@@ -16,7 +16,7 @@ class Ended extends Error {}
 
 /**
  * Returns a source for `length` bytes of `reader` from `offset`. The caller must dispose it. The reader's memory counts
- * against the share of `client`.
+ * against the share of `client`. The source rethrows the errors of `reader`.
  */
 export function pipeContent(reader: Streamed, offset: number, length: number, client?: Client): PipedContent {
   let ready: Uint8Array | null = null;

@@ -30,7 +30,7 @@ export class Activity {
     await this.save();
   }
 
-  /** A slow save must not delay the next sample. */
+  /** Takes a sample and saves in the background, because a slow save must not delay the next sample. */
   private sample(): void {
     this.traffic.sample();
     this.saving ??= this.save().finally(() => {

@@ -69,7 +69,10 @@ function pathOf(day: number): string {
   return `config/sherd-history/buckets/${day % DAYS}.json`;
 }
 
-/** A document that is unreadable, or left from an earlier round of the ring, counts as missing. */
+/**
+ * Reads the snapshot of a day, or returns null if it is missing. A document that is unreadable, or left from an earlier
+ * round of the ring, counts as missing.
+ */
 async function snapshotOf(documents: DocumentStore, day: number): Promise<Snapshot | null> {
   const snapshot = await DOCUMENT.at(documents, pathOf(day)).read();
   return snapshot?.day === day ? snapshot : null;

@@ -146,7 +146,10 @@ export class MetricHistory {
     });
   }
 
-  /** A failure leaves a gap in the charts. Its cause, such as a lost quorum, is logged where it is detected. */
+  /**
+   * Archives the mean of the samples in the step that begins at `startMs`. A failure leaves a gap in the charts. Its
+   * cause, such as a lost quorum, is logged where it is detected.
+   */
   private async save(startMs: number): Promise<void> {
     const samples = this.recent.filter(([timeMs]) => floorTo(timeMs, FINE.stepMs) === startMs).map(sampleOf);
     if (samples.length < FINE.stepMs / SAMPLE_MS / 2) return; // the clock has jumped, or the process was suspended
@@ -161,7 +164,7 @@ export class MetricHistory {
   }
 }
 
-/** Null: the samples in memory cover the span. */
+/** Chooses the archive's resolution for a time span. Returns null if the samples in memory cover the span. */
 function resolutionFor(spanMs: number): Resolution | null {
   if (spanMs <= RECENT_MS) return null;
   return spanMs <= FINE_SPAN_MS ? FINE : COARSE;

@@ -146,7 +146,10 @@ export class Feeds {
     return [...this.feeds.values()].map((feed) => feed.stats());
   }
 
-  /** The time keeps the ids of a restarted node apart from those that its peers still hold. */
+  /**
+   * Returns a new subscription id. The time keeps the ids of a restarted node apart from those that its peers still
+   * hold.
+   */
   newId(): string {
     this.lastId++;
     return `${this.peers.place.number}-${this.clock.nowMs()}-${this.lastId}`;
@@ -240,7 +243,10 @@ export class Feed<Item, Filter> {
     return subscription;
   }
 
-  /** If all places are taken, the user with the most loses the newest one. False: this user has its share. */
+  /**
+   * Makes room for a user's new subscription. If all places are taken, the user with the most subscriptions loses the
+   * newest. Returns false if `user` has a full share already.
+   */
   private makeRoomFor(user: string): boolean {
     const byUser = Map.groupBy(this.local, (subscription) => subscription.user);
     const own = byUser.get(user)?.length ?? 0;

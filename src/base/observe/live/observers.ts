@@ -50,14 +50,14 @@ export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeId
     this.serverLog = new ServerLog(this.feeds, this);
   }
 
-  /** Called when the store is open. Until then the node has no name. */
+  /** Names the node and connects the feeds to its peers, once the store is open. Until then the node has no name. */
   connect(peers: Peers, identity: NodeIdentity): void {
     assert(this.identity === null, "observers belong to one node");
     this.identity = identity;
     this.feeds.connect(peers);
   }
 
-  /** Logger targets first get the entries of the startup. */
+  /** Starts to send entries to the log targets. Logger targets first get the entries of the startup. */
   sendTo(targets: LogTargets): void {
     assert(this.logTargets === null, "a node opens its log targets once");
     this.logTargets = targets;
@@ -72,7 +72,7 @@ export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeId
     return this.identity?.deploymentId ?? "";
   }
 
-  /** Null during startup. */
+  /** The node's log targets, or null during startup. */
   get targets(): LogTargets | null {
     return this.logTargets;
   }
@@ -135,7 +135,7 @@ export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeId
   }
 }
 
-/** The errors of libraries quote the addresses that they were given. */
+/** Redacts the URLs in the `message` field. The errors of libraries quote the addresses that they were given. */
 function withoutUrlSecrets(fields: LogFields): LogFields {
   const { message } = fields;
   return typeof message === "string" && message.includes("://") ? { ...fields, message: redactUrls(message) } : fields;

@@ -44,12 +44,14 @@ export interface TraceSpan {
 
 /** What a part of the server needs to trace its work. */
 export interface SpanSink {
-  /** False while nobody listens to this type. Check it before building a span. */
+  /** Whether any subscriber listens to this type. Check it before building a span. */
   wants(type: TraceType): boolean;
   publish(span: TraceSpan): void;
 }
 
-/** `onTypes` receives the bits that any subscriber wants, whenever they may have changed. */
+/**
+ * Opens the feed of trace spans. `onTypes` receives the bits that any subscriber wants, whenever they may have changed.
+ */
 export function openTraceFeed(
   feeds: Feeds,
   identity: NodeIdentity,

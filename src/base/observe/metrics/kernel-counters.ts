@@ -27,7 +27,10 @@ export async function readProcFile(disk: Disk, path: string): Promise<string> {
   return new TextDecoder().decode(buffer.subarray(0, Math.max(0, results[0] ?? 0)));
 }
 
-/** `device` is `st_dev`. Null for a file system without a block device of its own, such as ZFS, Btrfs or NFS. */
+/**
+ * Finds the counters of a device in the text of /proc/diskstats. `device` is `st_dev`. Null for a file system without a
+ * block device of its own, such as ZFS, Btrfs or NFS.
+ */
 export function deviceCounters(diskstats: string, device: number): Counters | null {
   const major = (device >>> 8) & 0xfff;
   const minor = (device & 0xff) | ((device >>> 12) & 0xfff00);

@@ -9,7 +9,7 @@ export interface TimedCount {
 export class LastMinute {
   private readonly buckets = Array.from({ length: SECONDS }, () => ({ second: -SECONDS, count: 0, ms: 0 }));
 
-  /** `elapsedMs` is the monotonic time. */
+  /** Records `count` operations that took `ms` in total. `elapsedMs` is the monotonic time. */
   add(elapsedMs: number, count: number, ms: number): void {
     const second = Math.floor(elapsedMs / 1000);
     const bucket = this.buckets[second % SECONDS] as (typeof this.buckets)[number];

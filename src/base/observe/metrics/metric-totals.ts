@@ -22,7 +22,7 @@ const ADDITIVE = [
 /** Gauges for which the smallest value describes the node. */
 const SMALLEST = /_starttime_seconds$|_last_activity_|_since_last_sync_|_(target|webhook)_online$/;
 
-/** MinIO exports its histograms as gauges. */
+/** Whether a family's values only grow. MinIO exports its histograms as gauges. */
 function isCumulative({ type, name }: RecordedFamily): boolean {
   return type === "counter" || name.endsWith("_ttfb_seconds_distribution");
 }

@@ -118,7 +118,7 @@ export class Metrics {
     for (const { type, name, help, rows } of merged) if (name !== OPERATIONS) families[type](name, help, rows);
   }
 
-  /** One collector after the other, so that the families have the same order in every scrape. */
+  /** Runs the collectors of these scopes sequentially, so that the families have the same order in every scrape. */
   private async collect(scopes: readonly MetricsScope[], kind: MetricsKind, families: Families): Promise<void> {
     for (const { scope, collect } of this.collectors) if (scopes.includes(scope)) await collect(families, kind);
   }

@@ -16,7 +16,7 @@ export interface ProcessSources {
   readonly build: Build;
 }
 
-/** The process counts as started now. */
+/** Registers the metrics of the process and its machine. The process counts as started now. */
 export function addProcessMetrics(metrics: Metrics, sources: ProcessSources): void {
   const { clock, lag, turns, build } = sources;
   const startedMs = clock.nowMs();

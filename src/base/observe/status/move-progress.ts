@@ -23,7 +23,7 @@ export function sumOf(moves: readonly MoveFacts[]): Counts {
   };
 }
 
-/** From 0 to 1: the mean of the shares by versions and by bytes, as far as they are known. */
+/** Returns the progress from 0 to 1: the mean of the shares by versions and by bytes, as far as they are known. */
 export function shareOf({ versions, versionsLeft, bytes, bytesLeft }: Counts): number {
   const share = (done: number, left: number | null): number[] =>
     left === null || done + left === 0 ? [] : [done / (done + left)];

@@ -45,7 +45,10 @@ export interface ResizeWait {
   readonly needsOperator: boolean;
 }
 
-/** `sources`: the pools that only the old shape has. `wait`: null if their drain has begun, or no reason is known. */
+/**
+ * Summarizes the state and progress of a resize. `sources` are the pools that only the old shape has. `wait` is null if
+ * their drain has begun, or no reason for a delay is known.
+ */
 export function resizeFacts(
   change: ResizeChange,
   sources: readonly PoolMoveFacts[],

@@ -93,7 +93,7 @@ export function setName({ pool, set }: Pick<SetRow, "pool" | "set">): string {
   return `pool ${pool + 1}, set ${set + 1}`;
 }
 
-/** "a, b and c". */
+/** Joins items as in "a, b and c". */
 function listed(items: readonly string[]): string {
   return items.length < 2 ? items.join() : `${items.slice(0, -1).join(", ")} and ${items.at(-1)}`;
 }
@@ -144,7 +144,10 @@ function worstOf(ofDrives: [StoreState, string], { findings }: StatusFacts): [St
   return worst;
 }
 
-/** Such as "1 node is offline." The drives of an offline node are not counted besides it. */
+/**
+ * Counts the impaired nodes and drives in a sentence, such as "1 node is offline." The drives of an offline node are
+ * not counted separately.
+ */
 function troubleText({ nodes, drives }: StatusFacts): string {
   const are = (count: number, noun: string, how: string): string =>
     `${counted(count, noun)} ${count === 1 ? "is" : "are"} ${how}`;
@@ -316,7 +319,10 @@ function queueProblem({ kind, target, length, oldestSeconds, failure }: StatusFa
   return { text: `${subject} is stuck with ${backlog}. ${cause}`, action };
 }
 
-/** Most loops fail without a quorum. Listing them then would only bury the cause. */
+/**
+ * Returns a problem for each stuck background loop, unless the store lacks a quorum. Most loops fail without a quorum.
+ * Listing them then would only bury the cause.
+ */
 function loopProblems({ stuckLoops, nodes }: StatusFacts, state: StoreState): Problem[] {
   if (state === "no-read" || state === "no-write") return [];
 

@@ -71,7 +71,10 @@ export interface ObjectAudit {
   accessed(access: ObjectAccess): void;
 }
 
-/** The entry has no `requestID`: collectors drop repeated entries by it, and a request has many of these. */
+/**
+ * Builds the audit entry for one of the objects that a request accesses. The entry has no `requestID`: collectors drop
+ * repeated entries by it, and a request has many of these.
+ */
 export function auditOfObject(access: ObjectAccess, identity: NodeIdentity, nowMs: number): object {
   const { operation, bucket, key, versionId, accessKey, source } = access;
   return {

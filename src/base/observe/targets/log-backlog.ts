@@ -54,13 +54,13 @@ export class LogBacklog extends MemoryBacklog<QueuedEntry> {
     return this.incoming.length;
   }
 
-  /** In ms since 1970. Infinite without entries. */
+  /** The time of the oldest entry, in ms since 1970. Infinite without entries. */
   get oldestMs(): number {
     const firsts = [this.entries.values().next().value, this.spool?.oldest, this.writing[0], this.incoming[0]];
     return Math.min(...firsts.map((first) => first?.timeMs ?? Number.POSITIVE_INFINITY));
   }
 
-  /** Returns false if the entry does not fit. */
+  /** Queues an entry. Returns false if the entry does not fit. */
   offer(entry: QueuedEntry): boolean {
     if (this.bytes + entry.bytes > this.bytesMax()) return false;
     this.incoming.push(entry);
@@ -106,7 +106,10 @@ export class LogBacklog extends MemoryBacklog<QueuedEntry> {
     this.writing = [];
   }
 
-  /** Entries that keep failing must leave memory for new ones, which would otherwise never reach the spool. */
+  /**
+   * Whether there is enough memory to read another spool file. Entries that keep failing must leave memory for new
+   * ones, which would otherwise never reach the spool.
+   */
   private get mayRead(): boolean {
     return this.bytes < this.bytesMax() / 2;
   }
@@ -133,7 +136,7 @@ export class LogBacklog extends MemoryBacklog<QueuedEntry> {
     return true;
   }
 
-  /** The entry is delivered, or in a newer file. */
+  /** Releases an entry that is delivered or in a newer file. A spool file is removed with its last entry. */
   private release(entry: QueuedEntry): void {
     this.bytes -= entry.bytes;
     if (entry.from === null) return;
@@ -152,7 +155,7 @@ export class LogBacklog extends MemoryBacklog<QueuedEntry> {
     return [...this.entries, ...this.incoming].filter(({ from }) => from === null);
   }
 
-  /** A file that cannot be read stays for the next start. */
+  /** Loads the entries of the oldest spool file. A file that cannot be read stays for the next start. */
   private async readOldest(spool: Spool): Promise<void> {
     try {
       const { file, lines } = await spool.takeOldest();

@@ -88,7 +88,7 @@ export class LogTarget {
     return { offered: this.offered, dropped: this.dropped, failures: this.delivery.totals.errors };
   }
 
-  /** Null until the first attempt. */
+  /** Whether the target is online. Null until the first attempt. */
   get isOnline(): boolean | null {
     const { totals, failure } = this.delivery;
     return totals.sent + totals.errors === 0 ? null : failure === null;
@@ -132,7 +132,7 @@ export class LogTarget {
     await backlog.idle();
   }
 
-  /** After `stop`: the entries that are neither delivered nor spooled. */
+  /** Returns the entries that are neither delivered nor spooled. Call it after `stop`. */
   takeBacklog(): readonly QueuedEntry[] {
     return this.backlog.unspooled();
   }
@@ -203,7 +203,10 @@ export class LogTarget {
     }
   }
 
-  /** Logs only the first drop until the queue has emptied. The line itself is offered to logger targets. */
+  /**
+   * Counts a dropped entry. Logs only the first drop until the queue has emptied. The line itself is offered to logger
+   * targets.
+   */
   private drop(message: string): void {
     this.dropped++;
     if (!this.drops.shouldLog()) return;

@@ -26,7 +26,10 @@ interface Configuration {
   effectiveOfEnvironment(): LogTargetsOptions["initialSettings"];
 }
 
-/** Call it before the first request is served, so that no request is missing from the audit log. */
+/**
+ * Opens the node's audit and logger targets. Call it before the first request is served, so that no request is missing
+ * from the audit log.
+ */
 export async function openLogTargets(
   node: LogTargetsNode,
   config: Configuration,

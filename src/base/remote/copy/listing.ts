@@ -39,17 +39,21 @@ const OBJECT_BYTES_MAX = 10_000 * 5 * 1024 ** 3;
 /** The versions of a key are held together, and their texts keep their pages in memory. */
 const KEY_PAGES_BYTES_MAX = 256 * 1024 * 1024;
 
-/** Yields the keys of a place in order, beginning after the key `after`. */
+/**
+ * Yields the keys of a place in order, beginning after the key `after`. Throws RemoteError if a request fails or the
+ * listing is invalid.
+ */
 export function listKeys(place: RemotePrefix, scope: ListScope, after = ""): AsyncGenerator<RemoteListedKey> {
   return keysOf(place, { scope, prefix: place.prefix, after: after || undefined });
 }
 
+/** Whether a place has no entries in this scope. Throws RemoteError if the request fails. */
 export async function isEmpty(place: RemotePrefix, scope: ListScope): Promise<boolean> {
   const { page } = await readPage(place, { scope, prefix: place.prefix, keysMax: 2 });
   return page.entries.length === 0 && !page.isTruncated;
 }
 
-/** Returns the versions that one key has now. */
+/** Returns the versions that one key has now. Throws like `listKeys`. */
 export async function listKey(
   place: RemotePrefix,
   scope: ListScope,
@@ -132,7 +136,10 @@ async function readPage(
   );
 }
 
-/** Undefined after the last page. `visited` has the hashes of the earlier positions, and gets that of the next one. */
+/**
+ * Returns the position of the next page, or undefined after the last page. `visited` has the hashes of the earlier
+ * positions, and gets that of the next one.
+ */
 function nextPosition(
   place: RemotePrefix,
   { isTruncated, next }: RemotePage,

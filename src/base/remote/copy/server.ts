@@ -29,7 +29,10 @@ export interface RemotePrefix extends Server {
   readonly prefix: string;
 }
 
-/** Runs `attempt` again after each retryable RemoteError, for about 40 s. */
+/**
+ * Runs `attempt` again after each retryable RemoteError, for about 40 s. Throws any other error at once, and the last
+ * error when the retries are used up.
+ */
 export async function withRetries<T>({ client, signal }: Server, attempt: () => Promise<T>): Promise<T> {
   for (const waitMs of BACKOFF_MS) {
     try {
@@ -86,7 +89,10 @@ export function expectedRegion(error: RemoteError): string | undefined {
   return error.headers.get("x-amz-bucket-region") ?? /expecting '([\w-]+)'/.exec(error.message)?.[1];
 }
 
-/** A proxy may have replaced the Server header, so the form of the request id counts too: MinIO's has 16 hex digits. */
+/**
+ * Tells from a response's headers whether the server is sherd, MinIO or another S3 server. A proxy may have replaced
+ * the Server header, so the form of the request id counts too: MinIO's has 16 hex digits.
+ */
 function kindOf(headers: ReadonlyMap<string, string>): TargetKind {
   const server = headers.get("server") ?? "";
   if (server.startsWith("sherd")) return "sherd";
@@ -97,7 +103,7 @@ function kindOf(headers: ReadonlyMap<string, string>): TargetKind {
   return server.startsWith("MinIO") || hasMinioIds ? "minio" : "s3";
 }
 
-/** Returns the names of all buckets. */
+/** Returns the names of all buckets. Throws RemoteError if a request keeps failing or the list does not end. */
 export async function listBuckets(server: Server): Promise<string[]> {
   const { name, client, signal } = server;
   const buckets = await bucketElements(name, (request, root) =>
@@ -106,7 +112,10 @@ export async function listBuckets(server: Server): Promise<string[]> {
   return buckets.map((bucket) => textOf(bucket, "Name") ?? "");
 }
 
-/** Returns the elements `Bucket` of all pages of ListBuckets. `name` is that of the server, for messages. */
+/**
+ * Returns the elements `Bucket` of all pages of ListBuckets. `name` is that of the server, for messages. Throws
+ * RemoteError if a request fails or the list does not end.
+ */
 export async function bucketElements(
   name: string,
   callXml: (request: RemoteRequest, root: string) => ReturnType<RemoteClient["callXml"]>,
@@ -132,6 +141,7 @@ export async function bucketElements(
   return buckets;
 }
 
+/** Whether the bucket exists. Throws RemoteError for any failure other than status 404. */
 export async function hasBucket(place: RemotePrefix): Promise<boolean> {
   try {
     await fetchBody(place, { method: "HEAD", bucket: place.bucket });

@@ -32,7 +32,7 @@ export type CopyOutcome = "stored" | "present" | "changed";
 
 export interface CopyEvents {
   sent(bytes: number): void;
-  /** The content was copied although its MD5 is not its ETag. */
+  /** Called when the content was copied although its MD5 is not its ETag. */
   etagIsNoDigest(): void;
 }
 
@@ -60,6 +60,10 @@ export class VersionCopy {
     return this.from.kind === "s3" ? undefined : versionId;
   }
 
+  /**
+   * Copies one version or delete marker. Returns "changed" if the source has changed since it was listed. Throws
+   * RemoteError if a request to either server fails for another reason.
+   */
   async copy(key: string, version: RemoteListedVersion, modTimeNs: bigint, events: CopyEvents): Promise<CopyOutcome> {
     if (version.isMarker) {
       const marker = { key: this.folder + key, versionId: version.versionId, modTimeNs };
@@ -79,7 +83,10 @@ export class VersionCopy {
     }
   }
 
-  /** Gives the target the tags, retention and hold of the source. Returns whether they differed. */
+  /**
+   * Gives the target the tags, retention and hold of the source. Returns whether they differed. Throws RemoteError if a
+   * request fails, or if the target keeps its own settings.
+   */
   copySettings(key: string, version: RemoteListedVersion): Promise<boolean> {
     return withRetries(this.to, async () => {
       const found = await this.differingSettings(key, version);
@@ -302,7 +309,10 @@ function retainsAsMuch(one: ReplicaSettings, other: ReplicaSettings, nowMs: numb
   return has.mode === "COMPLIANCE" || needs.mode !== "COMPLIANCE";
 }
 
-/** The version "null" may have been overwritten since it was listed. */
+/**
+ * Whether a response's headers belong to the listed version. The version "null" may have been overwritten since it was
+ * listed.
+ */
 function isAsListed(version: RemoteListedVersion, headers: Headers): boolean {
   const isNewer = Date.parse(headers.get("last-modified") ?? "") > version.modTimeMs + 1_000;
   return !isNewer && bareEtag(headers.get("etag")) === version.etag;

@@ -29,7 +29,10 @@ export function readRequest(
   return { method, bucket: place.bucket, key, query: { versionId }, headers, signal: place.signal };
 }
 
-/** Returns the response headers of a version or a delete marker, or null if there is none. */
+/**
+ * Returns the response headers of a version or a delete marker, or null if there is none. Throws RemoteError for any
+ * other failure.
+ */
 export async function headVersion(
   place: RemotePrefix,
   key: string,
@@ -50,7 +53,10 @@ export function needsCustomerKey(error: unknown): boolean {
   return isRefusal(error, 400) && /form of Server Side Encryption/i.test(error.message);
 }
 
-/** Returns `headers` with `x-amz-tagging`. The tags cost a request if the server has only counted them. */
+/**
+ * Returns `headers` with `x-amz-tagging`. The tags cost a request if the server has only counted them. Throws
+ * RemoteError if that request fails.
+ */
 export async function withTags(
   place: RemotePrefix,
   key: string,
@@ -129,7 +135,7 @@ export function checksumOf(headers: Headers): ReplicaChecksum | null {
 
 /**
  * Returns the parts of a multipart version, or null if the server does not report them. `headers` are those of the
- * version.
+ * version. Throws RemoteError for any other failure.
  */
 export async function partsOf(
   place: RemotePrefix,

@@ -57,7 +57,10 @@ export function plainHttpCall(trust: TrustStore, limits = DEFAULT_LIMITS): HttpC
   return callWith(trust, {}, limits);
 }
 
-/** Reads certificate and key once, and returns a call that uses them. `pair` replaces their files. */
+/**
+ * Reads certificate and key once, and returns a call that uses them. `pair` replaces their files. Throws the system's
+ * error if a file is unreadable, and PrivateKeyError if the key cannot be decrypted.
+ */
 export async function openHttpClient(
   files: ClientFiles,
   trust: TrustStore,

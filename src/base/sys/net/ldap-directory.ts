@@ -47,11 +47,20 @@ interface LdapUser {
 }
 
 export interface LdapDirectory {
-  /** Returns null if there is no such user. */
+  /**
+   * Looks up a user by name, and returns null if there is no such user. Throws LdapError if the server cannot be
+   * queried, or if several users have the name.
+   */
   find(name: string): Promise<LdapUser | null>;
-  /** Returns null if there is not exactly one such user, the password is wrong, or the account is locked. */
+  /**
+   * Checks a user's password and returns the user. Returns null if there is not exactly one such user, the password is
+   * wrong, or the account is locked. Throws LdapError if the server cannot be queried.
+   */
   login(name: string, password: string): Promise<LdapUser | null>;
-  /** Returns a DN as the server spells it. Null if there is no such entry below the bases of users, or of groups. */
+  /**
+   * Returns a DN as the server spells it. Null if there is no such entry below the bases of users, or of groups. Throws
+   * LdapError if the server cannot be queried.
+   */
   locate(kind: "user" | "group", dn: string): Promise<string | null>;
 }
 
@@ -81,14 +90,18 @@ export function ldapDirectory(options: LdapOptions, trust: TrustStore): LdapDire
 }
 
 /**
- * Directories ignore extra blanks, invisible characters and variants of letters (RFC 4518). Each such spelling of a
- * name would get failed attempts of its own, and would escape a policy's condition on the name.
+ * Whether a user name is in its normal form. Directories ignore extra blanks, invisible characters and variants of
+ * letters (RFC 4518). Each such spelling of a name would get failed attempts of its own, and would escape a policy's
+ * condition on the name.
  */
 function isPlainSpelling(name: string): boolean {
   return name === name.normalize("NFKC").trim() && !/ {2}|[^\S ]|[\p{C}\p{Default_Ignorable_Code_Point}]/u.test(name);
 }
 
-/** After StartTLS the library does not pass the host name on, so it is set here. */
+/**
+ * Returns the TLS options for the LDAP server. After StartTLS the library does not pass the host name on, so it is set
+ * here.
+ */
 async function tlsOptionsOf(
   { server, verifiesCertificate }: LdapOptions,
   trust: TrustStore,

@@ -14,7 +14,7 @@ export const RESPONSE_BUFFER_BYTES = 2 * 1024 * 1024;
 export interface StreamedBody {
   /** The exact number of bytes that `writeTo` writes. */
   readonly length: number;
-  /** Called at most once. The sink rejects when the request has ended early. */
+  /** Writes the body to `sink`, and is called at most once. The sink rejects when the request has ended early. */
   writeTo(sink: ByteSink): Promise<void>;
 }
 
@@ -74,8 +74,9 @@ export function fetchTransport(trust: TrustStore | "own port" | "insecure"): Tra
 }
 
 /**
- * A direct stream copies each block into the connection's buffer at once, so the writer can reuse it. An ordinary
- * stream would need a copy of its own, which is garbage a moment later. Disposing ends the writer and waits for it.
+ * Turns a body into a direct stream for `fetch`. A direct stream copies each block into the connection's buffer at
+ * once, so the writer can reuse it. An ordinary stream would need a copy of its own, which is garbage a moment later.
+ * Disposing ends the writer and waits for it.
  */
 function uploadOf(body: StreamedBody, signal: AbortSignal): AsyncDisposable & { readonly stream: ReadableStream } {
   const ended = Promise.withResolvers<void>();

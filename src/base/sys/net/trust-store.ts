@@ -52,10 +52,10 @@ export function trustOptions(pem: string): TrustOptions {
 export class TrustedCas {
   private made: SecureContext | null = null;
 
-  /** `pem`: all certificates in one text. */
+  /** Wraps a list of CAs. `pem` has all certificates in one text. */
   constructor(readonly pem: string) {}
 
-  /** For node:tls. It is made once, because that takes milliseconds. */
+  /** A context for node:tls that trusts these CAs. It is made once, because that takes milliseconds. */
   get context(): SecureContext {
     this.made ??= createSecureContext(trustOptions(this.pem));
     return this.made;
@@ -73,7 +73,10 @@ export class TrustStore {
   private latest: Promise<TrustedCas> | null = null;
   private checkedMs = 0;
 
-  /** `paths` lists files and directories with additional CA certificates in PEM format. They need not exist. */
+  /**
+   * Creates a trust store, which loads its certificates on first use. `paths` lists files and directories with
+   * additional CA certificates in PEM format. They need not exist.
+   */
   constructor(
     private readonly clock: Pick<Clock, "elapsedMs">,
     private readonly system: SystemTrust,
@@ -85,7 +88,10 @@ export class TrustStore {
     return new TrustStore(this.clock, this.system, [...this.paths, path]);
   }
 
-  /** Never rejects: what cannot be read or parsed is left out, so that one bad file does not void the others. */
+  /**
+   * Returns the trusted CAs, and reloads them if the last check is older than FRESH_MS. Never rejects: what cannot be
+   * read or parsed is left out, so that one bad file does not void the others.
+   */
   current(): Promise<TrustedCas> {
     const nowMs = this.clock.elapsedMs();
     if (this.latest === null || nowMs - this.checkedMs >= FRESH_MS) {

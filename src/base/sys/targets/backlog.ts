@@ -7,15 +7,18 @@
 export interface Backlog<E, T> {
   /** Returns up to `max` entries that it has not returned before, oldest first. Never rejects. */
   next(max: number): Promise<readonly E[]>;
-  /** Entries with the same key are delivered in order. Null: the order does not matter. */
+  /**
+   * Returns the ordering key of an entry. Entries with the same key are delivered in order. Null: the order does not
+   * matter.
+   */
   keyOf(entry: E): string | null;
-  /** The entry has been delivered, or is given up. */
+  /** Removes an entry that has been delivered or given up. */
   done(entry: E): void;
   /** Sets an entry aside. The backlog may free its memory. */
   defer(entry: E): T;
   /** Returns the entry of a ticket. The ticket stays valid if the entry is unreadable for now. Never rejects. */
   recall(ticket: T): Promise<E | "gone" | "unreadable">;
-  /** Is offered an entry that was rejected again. True: `next` will return it anew. For entries without a key. */
+  /** Offers the backlog an entry without a key that was rejected again. Returns true if `next` will return it anew. */
   requeue?(entry: E): boolean;
   /** Does its housekeeping, and returns the elapsed time at which more is due. Never rejects. */
   tidy?(): Promise<number>;

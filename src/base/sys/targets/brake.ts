@@ -13,7 +13,7 @@ export class Brake {
   /** The first failure after the last success. */
   private sinceMs: number | null = null;
 
-  /** Call it after a success. */
+  /** Ends the pause and forgets the failures. Call it after a success. */
   release(): void {
     this.untilMs = 0;
     this.failures = 0;

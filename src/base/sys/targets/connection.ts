@@ -29,8 +29,8 @@ export interface TargetConnection {
 /** The target is reachable, and has rejected a message. */
 export class MessageRejected extends Error {
   /**
-   * `isPermanent`: the message itself is at fault, for example by its size. `isOverload`: the target asks for fewer
-   * requests.
+   * Describes why a target has rejected a message. `isPermanent`: the message itself is at fault, for example by its
+   * size. `isOverload`: the target asks for fewer requests.
    */
   constructor(
     message: string,
@@ -73,7 +73,10 @@ export function closeOnAbort(signal: AbortSignal, close: () => unknown): void {
   else signal.addEventListener("abort", run, { once: true });
 }
 
-/** An "error" event without a listener would end the process. The same error also rejects the pending call. */
+/**
+ * Ignores an "error" event. An "error" event without a listener would end the process. The same error also rejects the
+ * pending call.
+ */
 export function ignoreError(): void {}
 
 /** Splits `host:port` or `[address]:port`. */
@@ -105,7 +108,10 @@ interface TlsFiles {
   readonly skipVerify?: boolean;
 }
 
-/** Returns the options for a TLS client. */
+/**
+ * Returns the options for a TLS client. Throws if a file is unreadable, or if only one of the client certificate and
+ * its key is set.
+ */
 export async function tlsOptions(trust: TrustStore, files: TlsFiles): Promise<TlsOptions> {
   const { ca = "", cert = "", key = "", skipVerify = false } = files;
   if ((cert === "") !== (key === "")) throw new Error("a client certificate and its key must be set together");

@@ -128,7 +128,7 @@ export class Delivery<E, T> {
     if (!this.isStopped) this.running ??= this.run();
   }
 
-  /** Call it when the backlog has new entries. */
+  /** Resumes the delivery if it is waiting. Call it when the backlog has new entries. */
   wake(): void {
     this.isWoken = true;
     this.resume?.();
@@ -210,7 +210,10 @@ export class Delivery<E, T> {
     return nowMs;
   }
 
-  /** Also without entries, so that a dead target is not reported as online. */
+  /**
+   * Tries to connect, and sets the time of the next attempt. This also happens without entries, so that a dead target
+   * is not reported as online.
+   */
   private async connect(connector: TargetConnector<E>): Promise<number> {
     const { connects } = this;
     const failure = await connector.connect().then(() => null, reasonOf);
@@ -240,7 +243,9 @@ export class Delivery<E, T> {
     return oldestCounted.startedMs + WIDTH.slowMs;
   }
 
-  /** Retries get at most half of the requests, because they may be those that hang. */
+  /**
+   * When the next waiting lane may send. Retries get at most half of the requests, because they may be those that hang.
+   */
   private laneDueMs({ requestsMax }: Channel<E>): number {
     const { waiting } = this;
     if (waiting.length === 0) return NEVER;
@@ -371,7 +376,10 @@ export class Delivery<E, T> {
     return unsent;
   }
 
-  /** Only first attempts say something about the target: retries are those that it is known to fail. */
+  /**
+   * Records a failed request and pauses further requests of its kind. Only first attempts say something about the
+   * target: retries are those that it is known to fail.
+   */
   private requestFailed(error: unknown, entries: number, isFirstAttempt: boolean): void {
     const nowMs = this.options.clock.elapsedMs();
     const rejection = error instanceof MessageRejected ? error : null;

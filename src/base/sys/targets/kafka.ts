@@ -65,7 +65,7 @@ function partitionHash(key: string): number {
   return Math.abs(hash);
 }
 
-/** Throws the innermost cause: the outer errors only say that all attempts have failed. */
+/** Unwraps an error and throws its innermost cause, because the outer errors only say that all attempts have failed. */
 function explain(error: Error): never {
   const inner: unknown = error instanceof AggregateError ? error.errors.at(-1) : error.cause;
   if (inner instanceof Error) explain(inner);

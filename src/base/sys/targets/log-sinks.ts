@@ -40,7 +40,10 @@ export const openWebhookSink: OpenSink = async ({ setting, trust, signal, header
   };
 };
 
-/** Some errors of `fetch` quote the URL, whose path or query can hold a secret. */
+/**
+ * Rethrows an error without the URLs in its message. Some errors of `fetch` quote the URL, whose path or query can hold
+ * a secret.
+ */
 function withoutUrl(cause: Error): never {
   throw new Error(cause.message.replace(/https?:\/\/[^\s"]+/g, "the endpoint"), { cause });
 }

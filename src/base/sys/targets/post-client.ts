@@ -27,7 +27,9 @@ export class PostClient {
   private readonly head: string;
   private readonly secureContext: SecureContext | null;
 
-  /** Aborting `signal` closes all connections. */
+  /**
+   * Creates a client for one URL. Aborting `signal` closes all connections. Throws if a header contains a line break.
+   */
   constructor(
     private readonly url: URL,
     headers: Readonly<Record<string, string>>,

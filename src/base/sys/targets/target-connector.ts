@@ -40,12 +40,12 @@ export class TargetConnector<E> {
     private readonly timeouts: Timeouts,
   ) {}
 
-  /** Null until `connect` has succeeded, and again after an error other than a rejection. */
+  /** The open channel. Null until `connect` has succeeded, and again after an error other than a rejection. */
   get channel(): Channel<E> | null {
     return this.current?.channel ?? null;
   }
 
-  /** Throws the reason if the target cannot be reached. Calls must not overlap. */
+  /** Opens a channel to the target. Throws the reason if the target cannot be reached. Calls must not overlap. */
   async connect(): Promise<void> {
     const session: Session<E> = { abort: new AbortController(), channel: null, calls: new Set() };
     this.current = session;
@@ -60,7 +60,7 @@ export class TargetConnector<E> {
     }
   }
 
-  /** Throws like `Channel.send`, on a timeout, and if there is no channel. */
+  /** Sends entries over the open channel. Throws like `Channel.send`, on a timeout, and if there is no channel. */
   async send(entries: readonly E[]): Promise<void> {
     const { current: session, channel } = this;
     if (session === null || channel === null) throw new Error("the connection was closed");
@@ -89,7 +89,7 @@ export class TargetConnector<E> {
     session.abort.abort(reason);
   }
 
-  /** Settles also if `work` does not: some libraries leave a promise pending when their server dies. */
+  /** Runs `work` with a timeout, because some libraries leave a promise pending when their server dies. */
   private async call<T>(session: Session<E>, timeoutMs: number, work: () => Promise<T>): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const cancel = this.clock.after(timeoutMs, () => reject(new Error(`no response within ${timeoutMs / 1000} s`)));
