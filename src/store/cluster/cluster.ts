@@ -269,7 +269,7 @@ export class Cluster implements Peers {
     this.refusals.stop();
   }
 
-  /** See `OwnHost.mismatched`. */
+  /** Resolves, with the reason, when this node turns out not to be the host that it took itself for. */
   get identityMismatched(): Promise<string> {
     return this.ownHost.mismatched;
   }
@@ -379,7 +379,10 @@ export class Cluster implements Peers {
     this.watchedUntilMs = this.options.clock.elapsedMs() + WATCH_MS;
   }
 
-  /** The intervals divide each other, so that all pings leave at the same ticks. */
+  /**
+   * The interval between pings on an idle connection, which grows with the cluster. The intervals divide each other, so
+   * that all pings leave at the same ticks.
+   */
   private get idleMs(): number {
     const { hosts, clock } = this.options;
     if (hosts.length <= FEW_HOSTS || clock.elapsedMs() < this.watchedUntilMs) return IDLE_MS.min;

@@ -38,7 +38,10 @@ export class ConnectionLog {
     return this.reported.size > 0;
   }
 
-  /** `relay`: the node that forwards the connections, or null. It may just have been quicker than a direct dial. */
+  /**
+   * Logs that the peer has connected. `relay`: the node that forwards the connections, or null. It may just have been
+   * quicker than a direct dial.
+   */
   connected(relay: string | null): void {
     this.refusals = 0;
     this.reported.clear();
@@ -47,7 +50,9 @@ export class ConnectionLog {
     this.deps.log.info("node connected", { node: this.deps.name, relay: relay ?? undefined });
   }
 
-  /** `wasAnnounced`: the peer has said that it stops. */
+  /**
+   * Logs that the connection was lost, unless this node is stopping. `wasAnnounced`: the peer has said that it stops.
+   */
   lost(reason: string, wasAnnounced: boolean): void {
     const { name, log, clock, isStopping } = this.deps;
     this.graceEndMs = clock.elapsedMs() + (wasAnnounced ? GRACE_MS : 0);
@@ -70,7 +75,7 @@ export class ConnectionLog {
     log.warn("node not connected", { node: name, message: error.message });
   }
 
-  /** The peer responds through `relay`, and a direct dial has failed again. */
+  /** Warns once that the peer responds only through `relay`. Call it when a direct dial has failed again. */
   directDialFailed(relay: string): void {
     const { name, log, isStopping } = this.deps;
     if (this.isRelayReported || isStopping()) return;

@@ -15,7 +15,10 @@ export class DialBack {
   private readonly keys = new Map<string, string>();
   private readonly waiting = new Set<() => void>();
 
-  /** `dialNow` ends the backoff of all hosts without a connection. */
+  /**
+   * Creates the check that a connecting peer is one of the cluster's hosts. `dialNow` ends the backoff of all hosts
+   * without a connection.
+   */
   constructor(
     private readonly ownId: string,
     private readonly clock: Clock,

@@ -186,7 +186,7 @@ export class DriveService implements FrameUser, Responder {
 
   // ---- calls
 
-  /** A frame that is no call. One of an unknown kind is dropped. */
+  /** Handles a frame that is not a call. A frame of an unknown kind is dropped. */
   private serveSignal({ kind, id, region }: Frame): void {
     if (kind === FRAME.ping) this.sendPong();
     else if (kind === FRAME.cancel) this.calls.get(id)?.cancel();
@@ -224,7 +224,10 @@ export class DriveService implements FrameUser, Responder {
     }
   }
 
-  /** No drive has seen the call, so it counts against none. */
+  /**
+   * Responds with "Unsupported" to a call that this build does not understand. No drive has seen the call, so it counts
+   * against none.
+   */
   private refuseUnknown({ id, number, region }: Frame, why: string): void {
     if (region !== null) this.options.spareBuffers.give(region);
 
@@ -319,7 +322,10 @@ export class DriveService implements FrameUser, Responder {
     return HELD_BYTES + this.options.self.drives.length * WINDOW_BYTES;
   }
 
-  /** A further argument could be a condition, so the call must not run without it. */
+  /**
+   * Begins a call, unless its frame has arguments left over. A further argument could be a condition, so the call must
+   * not run without it.
+   */
   private beginDecoded({ fields }: Frame, call: ServedCall): void {
     if (fields.remaining > 0) throw new UnknownValueError("unknown argument");
     this.begin(call);

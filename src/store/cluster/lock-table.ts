@@ -40,7 +40,10 @@ export class LockTable {
   /** Number of claims. */
   size = 0;
 
-  /** `call` notifies a node that its request is now granted, or that it must yield to an earlier claim. */
+  /**
+   * Creates an empty table. `call` notifies a node that its request is now granted, or that it must yield to an earlier
+   * claim.
+   */
   constructor(
     private readonly clock: Clock,
     private readonly call: (request: LockRequest, isGranted: boolean) => void,
@@ -82,7 +85,10 @@ export class LockTable {
     else if (queue.granted === entry) this.grantFirst(queue, null);
   }
 
-  /** `requester` learns of its grant from the response. Any other claim is notified. */
+  /**
+   * Grants a lock to the earliest claim in its queue. `requester` learns of its grant from the response. Any other
+   * claim is notified.
+   */
   private grantFirst(queue: Queue, requester: Entry | null): void {
     const first = [...queue.entries.values()].reduce((best, one) => (comesBefore(one, best) ? one : best));
     queue.granted = first;
@@ -95,7 +101,7 @@ export class LockTable {
     return queue === undefined ? NOBODY : Array.from(queue.entries.values(), ({ request }) => request.node);
   }
 
-  /** The oldest first. */
+  /** Returns the granted locks, oldest first. */
   grants(): Omit<GrantedLock, "grantedBy">[] {
     const nowMs = this.clock.elapsedMs();
     return [...this.queues.values()]

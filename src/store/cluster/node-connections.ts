@@ -122,7 +122,10 @@ export class NodeListener implements Upgrade {
     tunnel.ended.then(() => this.tunnels.delete(tunnel), crash);
   }
 
-  /** The root password alone must not make a process a node: a node can remove locked versions, and root cannot. */
+  /**
+   * Authenticates an incoming connection. A peer that uses the root key must also be one of the hosts. The root
+   * password alone must not make a process a node: a node can remove locked versions, and root cannot.
+   */
   private async admit(socket: SocketConnection): Promise<Outcome<ProvedPeer>> {
     const linkKey = this.links?.hasRoom === true ? { bytes: this.links.offer.key, isOfRoot: false } : undefined;
     const peer = await handshake(socket, "acceptor", { ...this.options, linkKey });

@@ -31,8 +31,9 @@ export function refusalOf(own: NodeFacts, other: NodeFacts): string | null {
 }
 
 /**
- * For each pool of `own`, its index in `other`; -1 = that node does not name it. Pools are matched by argument. Hosts
- * and folders may be spelled differently on each node, so lists that are otherwise equal are matched by position.
+ * Returns the index in `other` of each pool of `own`, or -1 if the other node does not name the pool. Pools are matched
+ * by argument. Hosts and folders may be spelled differently on each node, so lists that are otherwise equal are matched
+ * by position.
  */
 export function matchPools(own: readonly PoolFacts[], other: readonly PoolFacts[]): number[] {
   const byArgument = own.map((pool) => other.findIndex(({ argument }) => argument === pool.argument));

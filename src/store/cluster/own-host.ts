@@ -60,7 +60,9 @@ export class OwnHost {
     return this.found;
   }
 
-  /** Called when a dial attempt has ended. */
+  /**
+   * Checks that this node is still reached under the names that it took for its own. Call it after each dial attempt.
+   */
   reconsider(): void {
     const { nodes, isConfirmed, log } = this.parts;
     this.dialled.resolve();

@@ -123,7 +123,7 @@ export class PeerNode implements Peer {
     return new ShardLinks({ native: links.native, clock, traffic, dial: () => this.dialShardLink(links) });
   }
 
-  /** Links are never relayed. */
+  /** Opens a shard link to the peer, or returns null if that is not possible. Links are never relayed. */
   private async dialShardLink(links: LinkSetup): Promise<NativeLink | null> {
     const { linkOffer, facts } = this.remote;
     if (linkOffer === undefined || !this.isConnected || this.via !== null) return null;
@@ -298,7 +298,10 @@ export class PeerNode implements Peer {
     }
   }
 
-  /** Null: the connections in use were lost before a better route was found. */
+  /**
+   * Dials until it finds a better route: a direct route instead of a relay, or a relay instead of a stalled route.
+   * Returns null if the connections in use are lost first.
+   */
   private async dialOtherRoute(isLost: () => boolean): Promise<Path | null> {
     const isRelayed = this.via !== null;
     while (!isLost() && !this.isStopped) {
@@ -336,7 +339,10 @@ export class PeerNode implements Peer {
     });
   }
 
-  /** The peer's clock was read between `sentMs` and now. */
+  /**
+   * Samples the peer's clock from a heartbeat, and warns of clock skew. The peer's clock was read between `sentMs` and
+   * now.
+   */
   private compareClocks({ nowMs }: Heartbeat, sentMs: number): void {
     const { clock, log, time, process = 0 } = this.options;
     if (this.isConnected) time.sample(this.name, nowMs);

@@ -97,7 +97,10 @@ export class ProcessKey {
     return Buffer.from(this.publicKey).toString("hex");
   }
 
-  /** Returns null if `publicKey` is no point of the curve. */
+  /**
+   * Computes the secret that this key pair shares with the owner of `publicKey`. Returns null if `publicKey` is no
+   * point of the curve.
+   */
   secretWith(publicKey: Uint8Array): Uint8Array | null {
     try {
       return this.pair.computeSecret(publicKey);
@@ -358,7 +361,7 @@ export class HandshakeWire implements Connection, ConnectionEnd {
     connection.start(this);
   }
 
-  /** Returns null if the connection ends before that many bytes have arrived. */
+  /** Reads exactly `bytes` bytes. Returns null if the connection ends before that many bytes have arrived. */
   async read(bytes: number): Promise<Uint8Array | null> {
     while (this.gathered.length < bytes && !this.isClosed) {
       await new Promise<void>((resolve) => {

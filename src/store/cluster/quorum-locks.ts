@@ -109,7 +109,10 @@ export class QuorumLocks implements NodeLocks {
     return claim;
   }
 
-  /** A node has one vote, that of its first process, however many it runs. */
+  /**
+   * Returns the voters and the further processes of their nodes. A node has one vote, that of its first process,
+   * however many it runs.
+   */
   private withFurtherProcesses(voters: readonly number[]): readonly number[] {
     const further = nodeNumbers(this.peers).filter((one) => processOfPeer(one) > 0 && voters.includes(nodeOfPeer(one)));
     return [...voters, ...further];
@@ -155,7 +158,10 @@ export class QuorumLocks implements NodeLocks {
     return { isGranted: this.table.request(request), ticket: this.ticket };
   }
 
-  /** A lost notification only costs time: the claim repeats its request by itself. */
+  /**
+   * Notifies a claim that this voter has granted or revoked its lock. A lost notification only costs time: the claim
+   * repeats its request by itself.
+   */
   private call({ node, id, round }: LockRequest, isGranted: boolean): void {
     const voter = this.peers.place.number;
     const peer = peerAt(this.peers, node);
@@ -211,7 +217,10 @@ class Claim implements LockClaim {
     }
   }
 
-  /** A voter grants a round, or revokes its grant in favour of an earlier claim. A holder ignores a revocation. */
+  /**
+   * Handles a voter's notification. A voter grants a round, or revokes its grant in favour of an earlier claim. A
+   * holder ignores a revocation.
+   */
   onNotify(voter: number, round: number, isGranted: boolean): void {
     if (round !== this.round || this.lost.aborted || !this.voting.voters.includes(voter)) return;
     if (isGranted) this.count(voter);

@@ -16,7 +16,10 @@ export class RefusalLog {
     private readonly log: Log,
   ) {}
 
-  /** The first refusal is logged at once. Those of the next ten seconds become one line, which names the last. */
+  /**
+   * Records a refused connection. The first refusal is logged at once. Those of the next ten seconds become one line,
+   * which names the last.
+   */
   add(address: string, message: string): void {
     this.total++;
     this.last = { address, message };

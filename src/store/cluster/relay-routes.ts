@@ -10,7 +10,7 @@ const CANDIDATES = 3;
 const UNRESPONSIVE_MAX = 2;
 
 export class RelayRoutes {
-  /** `nodes`: by host, its first process. */
+  /** Creates the search for relays. `nodes` has the first process of each host. */
   constructor(
     private readonly nodes: readonly PeerNode[],
     private readonly options: Omit<PeerOptions, "refused">,
@@ -22,7 +22,10 @@ export class RelayRoutes {
     return slow.length > UNRESPONSIVE_MAX;
   }
 
-  /** The candidates are drawn at random, so that repeated attempts reach all nodes. Null: none reaches the host. */
+  /**
+   * Finds a node that can relay to the host `name`, or returns null. The candidates are drawn at random, so that
+   * repeated attempts reach all nodes.
+   */
   async find(name: string): Promise<PeerNode | null> {
     const direct = this.nodes.filter((node) => node.name !== name && node.isDirect);
     const from = Math.floor(this.options.rng.next() * direct.length);

@@ -65,7 +65,10 @@ export class Tunnel {
     this.forward(host, origin);
   }
 
-  /** A slow receiver pauses the sender, so a tunnel buffers one read in each direction. */
+  /**
+   * Forwards one direction of a tunnel. A slow receiver pauses the sender, so a tunnel buffers one read in each
+   * direction.
+   */
   private forward(from: Connection, to: Connection): void {
     from.start({
       received: (bytes) => {

@@ -111,7 +111,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     return this.lanes.numberOf(this.place.id);
   }
 
-  /** As last reported by its node. */
+  /** The drive's state as its node last reported it, or "faulty" without a connection. */
   get state(): DriveState {
     if (this.lanes.data?.isOpen !== true) return "faulty";
     return this.lanes.calls?.stateOf(this.number) ?? "faulty";
@@ -149,7 +149,10 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     });
   }
 
-  /** A large inline shard travels as bulk, so that neither side copies it into fields and out of them. */
+  /**
+   * Sends a commit to the drive. A large inline shard travels as bulk, so that neither side copies it into fields and
+   * out of them.
+   */
   override commit(key: ObjectPath, changed: Change, at: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
     let sent = changed;
     let bulk: Uint8Array | null = null;
@@ -209,7 +212,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     return new LinkWriter({ drive: this, number, links, slots: this.linkSlots }, file, kind);
   }
 
-  /** The response is written straight to the slots. */
+  /** Reads frames of a shard file. The response is written straight to the slots. */
   override readFrames(file: ShardFile, frames: readonly ShardFrame[]): Promise<DriveOutcome<void>> {
     const total = frames.reduce((sum, { slot }) => sum + slot.length, 0);
     return this.sendInWindow(this.lanes.data, total, readRequest(file, frames));

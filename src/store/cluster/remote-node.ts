@@ -17,7 +17,7 @@ export class RemoteHost {
   /** By the id of the drive. */
   readonly owners = new Map<string, RemoteNode>();
 
-  /** See `Drive.host`. */
+  /** Creates the local view of a peer. `name` is the failure domain of its drives, as in `Drive.host`. */
   constructor(readonly name?: string) {}
 }
 
@@ -70,7 +70,7 @@ export class RemoteNode implements PeerLanes {
     return this.hello?.facts ?? NO_FACTS;
   }
 
-  /** -1 = the node has no such drive. */
+  /** Returns the node's number for the drive with this id, or -1 if the node has no such drive. */
   numberOf(id: string): number {
     return this.numbers.get(id) ?? -1;
   }

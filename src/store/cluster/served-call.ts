@@ -7,11 +7,11 @@ import { nothing, type Shape } from "./wire/shape.ts";
 
 /** Sends the responses. */
 export interface Responder {
-  /** False: the caller is no longer waiting for the call. */
+  /** Marks a call as ended. Returns false if the caller is no longer waiting for it. */
   finish(call: ServedCall): boolean;
   respond<T>(call: ServedCall, shape: Shape<T>, value: T): void;
   refuse(call: ServedCall, error: DriveError): void;
-  /** The memory is released once it has been sent. */
+  /** Sends a response with a bulk payload. The memory is released once it has been sent. */
   respondWithBulk(call: ServedCall, bulk: Uint8Array): void;
 }
 
@@ -26,7 +26,7 @@ export class ServedCall implements CommitWaiter {
     public heldBytes: number,
   ) {}
 
-  /** The peer still needs to learn when the call ends, but not its result. */
+  /** Marks the call as cancelled. The peer still needs to learn when the call ends, but not its result. */
   cancel(): void {
     this.isCancelled = true;
   }
@@ -44,7 +44,7 @@ export class ServedCall implements CommitWaiter {
     else this.responder.respond(this, this.shape, outcome.value);
   }
 
-  /** False: the bulk stays with the caller. */
+  /** Ends the call with `bulk` as its response. Returns false if the bulk is not sent, and so stays with the caller. */
   completeWithBulk(bulk: Uint8Array): boolean {
     if (this.isCancelled) {
       this.onResponded({ ok: true, value: undefined });
@@ -66,7 +66,7 @@ export class ServedCall implements CommitWaiter {
   };
 }
 
-/** Fails a call whose stamp is out of range (storage/drive/stamp-range.ts) with "Denied". */
+/** Refuses a call whose stamp is out of range (storage/drive/stamp-range.ts) with "Denied". */
 export function refuseStamp(call: ServedCall): void {
   call.onResponded(bad(new DriveError("Denied", "stamp out of range: before 1970, or centuries ahead")));
 }

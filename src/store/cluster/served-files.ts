@@ -39,7 +39,7 @@ export class ServedFiles {
   private readonly writers = new Map<number, ServedWriter>();
   private isOver = false;
 
-  /** `failed` gets the errors that no call waits for. */
+  /** Creates the file service of one connection. `failed` gets the errors that no call waits for. */
   constructor(
     private readonly spareBuffers: SpareBuffers,
     private readonly failed: (error: unknown) => void,
@@ -61,7 +61,7 @@ export class ServedFiles {
     else this.use(frame, call, begin);
   }
 
-  /** Called when the connection has ended. */
+  /** Discards the files that are still being written, after the connection has ended. */
   end(): void {
     this.isOver = true;
     for (const writer of this.writers.values()) if (writer.file !== null) discard(writer, writer.file, this.failed);
@@ -162,7 +162,7 @@ export class ServedFiles {
     }, call.failed);
   }
 
-  /** A hung drive may still read or write the region. */
+  /** Recycles a region once the drive has let go of it. A hung drive may still read or write the region. */
   private giveWhenFree(region: Uint8Array, outcome: DriveOutcome<unknown>): void {
     const free = whenBuffersFreed(outcome);
     if (free === undefined) this.spareBuffers.give(region);

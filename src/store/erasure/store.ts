@@ -179,7 +179,7 @@ export interface Committed {
 export interface VersionLookup {
   /** Null: no such version. `withPurged`: a tombstone is returned too. */
   (versionId: string, withPurged?: boolean): StoredVersion | null;
-  /** Like `Store.readAllVersions`. */
+  /** Returns all versions of the key, like `Store.readAllVersions`. */
   all(): readonly StoredVersion[];
 }
 
@@ -211,7 +211,10 @@ export interface CompleteRequest extends Pick<CommitRequest, "reads" | "signal">
   /** The id of the version that `decide` puts. */
   readonly versionId: string;
   readonly parts: readonly UploadPart[];
-  /** Like CommitRequest.decide. It returns a put of `staged`, or throws and leaves the upload open. */
+  /**
+   * Decides what to commit, like CommitRequest.decide. It returns a put of `staged`, or throws and leaves the upload
+   * open.
+   */
   decide(current: StoredVersion | null, versionOf: VersionLookup, staged: Staged): VersionChange | null;
 }
 
@@ -293,6 +296,10 @@ export type DocumentChange = (
   modTimeNs: bigint,
 ) => Promise<Uint8Array | null> | Uint8Array | null;
 
+/**
+ * All drives as one store. Unless its docstring says otherwise, a method throws QuorumError if too few drives respond
+ * or can store its change. QuorumErrorCode describes the cases.
+ */
 export interface Store {
   /** Whether other nodes write to the same drives. */
   readonly isShared: boolean;
@@ -344,7 +351,9 @@ export interface Store {
   readAllVersions(bucket: string, key: string): Promise<readonly StoredVersion[]>;
   /** Finds a version like `readVersion`, and opens it. A delete marker opens without content. */
   openVersion(bucket: string, key: string, versionId?: string): Promise<VersionReader | null>;
+  /** Reads a key once, and returns a reader that can open any of its versions. The caller must dispose the reader. */
   openKey(bucket: string, key: string): Promise<KeyReader>;
+  /** Encodes a body and stages its shards for a later commit. Also throws the errors of the body. */
   stage(request: StageRequest): Promise<Staged>;
   /**
    * Stages the stored bytes and the parts of an open version again, for a put under the same key. Returns null if the
@@ -364,16 +373,19 @@ export interface Store {
    */
   ensureDurable(bucket: string, key: string, version: StoredVersion): Promise<void>;
   /**
-   * Called after a delete that drives refused: repairs or removes the damage that blocks it. Returns true if the delete
-   * may be retried.
+   * Repairs or removes the damage for which drives have refused a delete. Returns true if the delete may be retried.
    */
   clearDamage(bucket: string, key: string, onDamage: DamagedKeyPolicy): Promise<boolean>;
   /**
-   * Called after a delete that found nothing: corrects the key index, and removes data folders of the key if no drive
-   * has an xl.meta of it.
+   * Cleans up after a delete that found nothing: corrects the key index, and removes data folders of the key if no
+   * drive has an xl.meta of it.
    */
   clearAbsent(bucket: string, key: string): Promise<void>;
-  /** Returns null when `decide` returned null. */
+  /**
+   * Locks a key and commits the change that `request.decide` returns. Returns null if `decide` returned null. Besides
+   * QuorumError, it throws the errors of `decide`, the signal's reason, and the refusal of the KeyGate. After
+   * QuorumError OutcomeUnknown the change may still take effect.
+   */
   commit(request: CommitRequest): Promise<Committed | null>;
   list(request: ListRequest): Promise<ListPage>;
   /** The exact usage of a bucket; null = some set has no complete key index. */
@@ -390,7 +402,7 @@ export interface Store {
   }): Promise<UploadState>;
   /** The version that an upload of sherd has become; null = there is none, or it was replaced or removed. */
   completedVersion(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null>;
-  /** Null: the bucket and key have no such upload. */
+  /** Reads the state of an open upload. Returns null if the bucket and key have no such upload. */
   openUpload(bucket: string, key: string, uploadId: string): Promise<UploadState | null>;
   /**
    * All uploads whose key starts with `prefix`, sorted by key. One that is in two pools appears twice. `skips` is
@@ -403,10 +415,14 @@ export interface Store {
     pause: () => Promise<void>,
     skips: (key: string) => boolean,
   ): AsyncIterable<UploadState>;
+  /** Stores staged data as a part of an upload. Also throws QuorumError if the upload has ended. */
   putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart>;
   /** Parts in ascending order: all, or only those with these numbers. */
   listParts(ref: UploadRef, only?: PartNumbers): Promise<readonly UploadPart[]>;
-  /** Commits a put whose data are the listed parts, and then removes the upload. */
+  /**
+   * Commits a put whose data are the listed parts, and then removes the upload. Also throws the errors of
+   * `request.decide`, and QuorumError if the upload has ended.
+   */
   completeUpload(request: CompleteRequest): Promise<Committed>;
   abortUpload(ref: UploadRef): Promise<void>;
   /**

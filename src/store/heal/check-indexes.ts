@@ -28,7 +28,9 @@ export async function checkIndexes(set: ErasureSet, check: IndexCheck): Promise<
   await Promise.all(set.drives.map(checkDrive));
 }
 
-/** Returns false if the drive or its index is unavailable. */
+/**
+ * Reads all index rows and the usage of a bucket on one drive. Returns false if the drive or its index is unavailable.
+ */
 async function readBucket(set: ErasureSet, drive: Drive, bucket: string, check: IndexCheck): Promise<boolean> {
   const request = { bucket, prefix: "", delimiter: "", inclusive: false, limit: PAGE_ROWS, allVersions: true };
 

@@ -53,7 +53,10 @@ export class ComparisonJob implements Job {
     private readonly deps: ComparisonDeps,
   ) {}
 
-  /** A comparison is never resumed: the keys before its cursor may differ again after what interrupted it. */
+  /**
+   * Returns the id of a new pass if a comparison should run now, or null. A comparison is never resumed: the keys
+   * before its cursor may differ again after what interrupted it.
+   */
   due({ round }: Pass["status"]): string | null {
     const { set, hintStore, deps } = this;
     const isNeeded =
@@ -118,8 +121,8 @@ export class ComparisonJob implements Job {
   }
 
   /**
-   * Each key that a drive still lacks afterwards is recorded as a hint, so the drive counts as lagging until it is
-   * healed.
+   * Repairs one key. Each key that a drive still lacks afterwards is recorded as a hint, so the drive counts as lagging
+   * until it is healed.
    */
   async visit({ key }: Entry, { status }: Pass): Promise<void> {
     try {

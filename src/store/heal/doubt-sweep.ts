@@ -49,7 +49,10 @@ export class DoubtSweep {
     return this.loop.stop();
   }
 
-  /** Called when a drive is back online. What its outage left in doubt must be resolved before the next outage. */
+  /**
+   * Wakes the sweep because a drive is back online. What its outage left in doubt must be resolved before the next
+   * outage.
+   */
   driveReturned(): void {
     this.hasReturned = true;
     this.loop.wake();

@@ -54,7 +54,10 @@ export interface HealItem {
 
 const NO_VERSION = { versionId: "", detail: "", dataShards: 0, sizeBytes: 0 };
 
-/** Throws if the bucket does not exist, and on abort. A key or a set that fails is an item with a `detail`. */
+/**
+ * Heals the buckets and keys that a request selects, and emits the results as items. Throws if the bucket does not
+ * exist, and on abort. A key or a set that fails is an item with a `detail`.
+ */
 export async function healPath(store: HealStore, order: HealPathRequest, deps: PathHealDeps): Promise<void> {
   const known = await bucketNames(store, order.sets);
   const run = new PathHeal(store, order, deps);
@@ -78,7 +81,10 @@ export async function healPath(store: HealStore, order: HealPathRequest, deps: P
   for (const set of order.sets) await checkIndexes(set, { buckets, signal: deps.signal });
 }
 
-/** The store lists the buckets of its first pool. Without that pool, each set that has a quorum names its own. */
+/**
+ * Returns the names of all buckets. The store lists the buckets of its first pool. Without that pool, each set that has
+ * a quorum names its own.
+ */
 async function bucketNames(store: HealStore, sets: readonly ErasureSet[]): Promise<readonly string[]> {
   try {
     return (await store.listBuckets()).map(({ name }) => name);
@@ -168,7 +174,7 @@ class PathHeal {
     return Promise.resolve();
   };
 
-  /** Never throws. */
+  /** Checks one key, heals it unless this is a dry run, and returns the items to report. Never throws. */
   private async heal(set: ErasureSet, key: ObjectPath): Promise<readonly HealItem[]> {
     const { isDeep, isDryRun } = this.order;
     const { pace } = this;

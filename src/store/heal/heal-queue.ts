@@ -175,7 +175,10 @@ export class HealQueue implements DamageSink {
     if (tries === RETRY.attemptsMax && this.givenUp.size < this.namesMax) this.givenUp.set(name, damage);
   }
 
-  /** In whole seconds, because the queue keeps a list for each distinct delay. */
+  /**
+   * Returns the time until a key may be healed again. It is rounded up to whole seconds, because the queue keeps a list
+   * for each distinct delay.
+   */
   private cooldownLeftMs(name: string): number {
     if (this.running.has(name)) return COOLDOWN_MS;
     const leftMs = (this.cooldowns.get(name) ?? 0) - this.clock.elapsedMs();

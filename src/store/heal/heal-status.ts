@@ -107,7 +107,10 @@ function longest(seconds: readonly (number | null)[]): number | null {
   return seconds.reduce((most, one) => (most === null || one === null ? null : Math.max(most, one)), 0);
 }
 
-/** All objects while a drive is offline. During a rebuild, those that the emptiest drive's index lacks. */
+/**
+ * Estimates how many objects of a set lack a shard. While a drive is offline, all objects do. During a rebuild, the
+ * objects that the emptiest drive's index lacks are counted.
+ */
 async function lackingIn(
   set: ErasureSet,
   behind: readonly DriveReport[],
@@ -130,7 +133,7 @@ async function lackingIn(
   return Math.max(0, ...behind.map((one) => (one.needsRebuild ? objects - (held[one.position] ?? 0) : one.hintCount)));
 }
 
-/** Null: too few drives have a complete index. */
+/** Sums the usage of these buckets on a set. Returns null if too few drives have a complete index. */
 async function contentsOf(set: ErasureSet, buckets: readonly string[]): Promise<Contents | null> {
   const usage = (bucket: string) => bucketUsage([set], bucket, null);
   const { total, isComplete } = await totalUsage({ activeSets: [set], usage }, buckets);

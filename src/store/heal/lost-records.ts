@@ -99,7 +99,10 @@ export async function recordNames(
   return { names: each.flat(), isFull: each.some(({ length }) => length >= FOLDER_RECORDS_MAX) };
 }
 
-/** Null: no responding drive has a readable copy. Throws NewerDocumentError. */
+/**
+ * Reads a record from the first drive that has a readable copy, or returns null. Throws NewerDocumentError if the
+ * record needs a newer release.
+ */
 export async function readRecord(set: ErasureSet, name: string): Promise<LostRecord | null> {
   for (const position of set.byNode) {
     const note = await set.drives[position]?.maintenance.readNote(pathOf(name));

@@ -229,7 +229,10 @@ function roundFamilies(gauge: Families["gauge"], name: string, sets: readonly Ro
   );
 }
 
-/** Times are in ms since the Unix epoch, or null if there has been no activity since startup. */
+/**
+ * Adds the metrics for the time since the last scan and the last heal. Times are in ms since the Unix epoch, or null if
+ * there has been no activity since startup.
+ */
 function lastActivityFamilies(
   { gauge }: Families,
   { scannedMs, healedMs }: { readonly scannedMs: number | null; readonly healedMs: number | null },

@@ -68,7 +68,10 @@ export class RangeComparison {
     return differing === null ? null : { differing, last };
   }
 
-  /** `known`: the drives' hashes of the range, if the caller has them. */
+  /**
+   * Returns the keys of a range whose index rows differ between drives, or null if the drives cannot be compared.
+   * `known`: the drives' hashes of the range, if the caller has them.
+   */
   private async differing(
     range: IndexRangeRequest,
     known: readonly IndexRangeResponse[] | null,

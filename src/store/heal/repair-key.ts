@@ -47,7 +47,10 @@ export async function repairKey(
   return repaired;
 }
 
-/** As `inspectKey`. Null: the key's metadata is lost, which is recorded, or the key has just been healed or removed. */
+/**
+ * Inspects a key, and tries to repair it if it has no quorum. Returns null in that case: the key's metadata is lost,
+ * which is recorded, or the key has just been healed or removed.
+ */
 export async function inspectOrRepair(
   set: ErasureSet,
   key: ObjectPath,
@@ -92,7 +95,10 @@ async function heal(set: ErasureSet, key: ObjectPath, deps: RepairDeps, how: Hea
   }
 }
 
-/** A part that lacks shards while all drives are online is lost. Its client can send it again, so it is no failure. */
+/**
+ * Retries the heal of an upload. A part that lacks shards while all drives are online is lost. Its client can send it
+ * again, so it is no failure.
+ */
 async function repairUploadAgain(set: ErasureSet, key: ObjectPath, { locks }: RepairDeps): Promise<Repaired> {
   try {
     return { ...(await healKey(set, key, locks, { deep: false })), lost: [] };

@@ -83,7 +83,7 @@ async function* pagesOf(set: ErasureSet, pass: Pass, { bucket, from, to }: Stret
   }
 }
 
-/** The drive compares the row with its file, as they are now. Returns whether the row was missing or wrong. */
+/** Makes a drive correct a key's index row from the current xl.meta. Returns whether the row was missing or wrong. */
 async function correctRow({ maintenance }: Drive, { bucket, path }: ObjectPath, view: DriveView): Promise<boolean> {
   const added = await maintenance.indexMissing(bucket, [path]);
   if (added.ok && added.value > 0) return true;

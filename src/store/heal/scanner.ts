@@ -71,7 +71,10 @@ export class ScanJob implements Job {
     private readonly deps: RepairDeps,
   ) {}
 
-  /** `isForced`: the heal queue has lost a report, which can be of any key. */
+  /**
+   * Returns the id of the pass that should run now, or null. `isForced`: the heal queue has lost a report, which can be
+   * of any key.
+   */
   due({ id, endedMs }: JobStatus, isForced: boolean): string | null {
     if (isForced) return WHOLE;
     if (endedMs === null) return id;
@@ -193,14 +196,14 @@ export class ScanJob implements Job {
     else deps.log.debug("scan finished", fields);
   }
 
-  /** Since the start of the process. */
+  /** The number of problems that the scanner has found since the process started. */
   private get findings(): number {
     const { orphans, quarantined, indexRows } = this.check.totals;
     return this.totals.damaged + orphans + quarantined + indexRows;
   }
 }
 
-/** For each bucket that is not wholly before the cursor: the path after which it continues. */
+/** Returns the path after which the scan continues, for each bucket that is not wholly before the cursor. */
 function startsAfter(buckets: readonly string[], cursor: ObjectPath): ObjectPath[] {
   const left = buckets.filter((bucket) => compareKeys(bucket, cursor.bucket) >= 0);
   return left.map((bucket) => ({ bucket, path: bucket === cursor.bucket ? cursor.path : "" }));

@@ -56,6 +56,7 @@ export class JobRun implements Pass {
     this.checkpointMs = this.savedMs;
   }
 
+  /** Waits until the throttle allows this much work, and counts the work. Throws the signal's reason when it aborts. */
   async pace(operations: number, bytes = 0): Promise<void> {
     const { signal, status, deadline } = this;
     signal.throwIfAborted();
@@ -88,7 +89,7 @@ export class JobRun implements Pass {
     }
   }
 
-  /** Visits the failed keys whose backoff has passed. */
+  /** Visits the failed keys whose backoff has passed. Throws the signal's reason when it aborts. */
   async retry(): Promise<void> {
     const nowMs = this.clock.nowMs();
     const due = this.status.failed.filter((failed) => untilRetry(failed, nowMs) === 0);

@@ -58,12 +58,12 @@ export class JobTable {
     await Promise.all(this.members().map((member) => member.stop()));
   }
 
-  /** Called when this node has gained the lease of a set. */
+  /** Wakes the leased jobs, after this node has gained the lease of a set. */
   leaseAcquired(): void {
     for (const { runner, isLeased } of this.runners) if (isLeased) runner.wake();
   }
 
-  /** Called when a drive is back online: suspended jobs resume, and repairs end their backoff. */
+  /** Wakes all jobs when a drive is back online: suspended jobs resume, and repairs end their backoff. */
   driveReturned(): void {
     for (const { runner, isLeased } of this.runners) runner.wake(isLeased ? undefined : "forced");
   }

@@ -74,14 +74,19 @@ export interface Job {
   begin?(pass: Pass): Promise<void> | void;
   /** The entries after the cursor in `pass.status`. Default: every object of the set. An error suspends the pass. */
   entries?(pass: Pass): Iterable<Entry> | AsyncIterable<Entry>;
-  /** Must be idempotent. If it throws, the key is retried with backoff and the pass continues. */
+  /**
+   * Does the job's work for one entry, and must be idempotent. If it throws, the key is retried with backoff and the
+   * pass continues.
+   */
   visit(entry: Entry, pass: Pass): Promise<void>;
   /** Called after the last entry. If it throws, it is called again before the pass counts as ended. */
   end?(pass: Pass): Promise<void> | void;
   /** Called whenever the runner has done what is due: a pass, retries, or nothing. */
   idle?(status: JobStatus): Promise<void> | void;
-  /** Called once before each pause: in how many ms `due` should be asked again, if that is before the next poll. */
+  /**
+   * Returns in how many ms `due` should be asked again, if that is before the next poll. Called once before each pause.
+   */
   takeDelayMs?(): number;
-  /** Called again at each checkpoint, because the set may grow. */
+  /** Returns the deadline of the pass. Called again at each checkpoint, because the set may grow. */
   deadline?(): Promise<Deadline>;
 }

@@ -72,7 +72,7 @@ export class JobRunner<J extends Job> {
     for (const loop of this.loops) loop.start();
   }
 
-  /** See `SetLoop.wake`. */
+  /** Checks at once on every set whether a pass is due. See `SetLoop.wake`. */
   wake(how?: "forced"): void {
     for (const loop of this.loops) loop.wake(how);
   }
@@ -114,7 +114,7 @@ export class SetLoop<J extends Job> {
   private readonly suspensions: LogLimiter;
   private readonly note: string | null;
 
-  /** `share`: the part of the job's speed that this set may use now. */
+  /** Creates the loop that runs a job on one set. `share`: the part of the job's speed that this set may use now. */
   constructor(
     private readonly kind: JobKind,
     readonly job: J,

@@ -34,7 +34,7 @@ export class SpreadLeases<Key> {
   private readonly shards = new Map<Key, Shard>();
   private loop: Loop | null = null;
 
-  /** This node competes only for the locks on which it votes. */
+  /** Prepares a lease for each lock in `specs`. This node competes only for the locks on which it votes. */
   constructor(
     specs: ReadonlyMap<Key, LockSpec>,
     private readonly deps: SpreadLeasesDeps,

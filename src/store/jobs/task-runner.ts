@@ -191,7 +191,10 @@ export class TaskRunner implements TaskShare {
     }
   }
 
-  /** The failure of a task of the whole store counts as that of the job, and any other as that of one key. */
+  /**
+   * Records and logs a task's failure, and sets the time of its retry. The failure of a task of the whole store counts
+   * as that of the job, and any other as that of one key.
+   */
   private taskFailed(task: TaskId, message: string): void {
     const { name: job, retry = JOB_BACKOFF } = this.kind;
     const last = this.failures.get(keyOf(task));
@@ -219,7 +222,7 @@ export class TaskRunner implements TaskShare {
     this.deps.log.warn("background job suspended", { job: this.kind.name, ...set.logFields, message });
   }
 
-  /** The hash of WHOLE_STORE is 0. */
+  /** Returns the set whose lease covers a bucket's tasks. The hash of WHOLE_STORE is 0. */
   private setOf(bucket: string): ErasureSet {
     const { activeSets } = this.deps.pools;
     return present(activeSets[Bun.hash.crc32(bucket) % activeSets.length], "a set in use");

@@ -42,7 +42,10 @@ export interface Floor extends Rates {
 
 export const NO_FLOOR: Floor = { operationsPerSecond: 0, bytesPerSecond: 0, isBehind: false };
 
-/** The operations of a pass are estimated from the previous pass, or else from the bytes that are left. */
+/**
+ * Computes the lowest rates at which a pass aims to meet its deadline. The operations of a pass are estimated from the
+ * previous pass, or else from the bytes that are left.
+ */
 export function floorOf({ withinMs, bytes, bytesPerSecondMax }: Deadline, status: JobStatus, nowMs: number): Floor {
   const seconds = (AIM * withinMs) / 1000;
   const spent = Math.max(0, nowMs - status.startedMs) / 1000;
@@ -89,7 +92,7 @@ export class Throttle {
     this.workedMs += ms;
   }
 
-  /** Call before each unit of work; waits until the rate limit allows it. Throws the signal's reason when it aborts. */
+  /** Waits until the rate limit allows the next unit of work. Throws the signal's reason when it aborts. */
   async take(operations: number, bytes: number, signal: AbortSignal, floor = NO_FLOOR): Promise<void> {
     const { clock, eventLoopLag } = this.options;
     signal.throwIfAborted();

@@ -30,7 +30,10 @@ export interface WalkKeysOptions {
   readonly inBucket?: ((after: Entry["key"]) => AsyncIterable<Entry>) | undefined;
 }
 
-/** Throws QuorumError when the set has no quorum, and on abort. */
+/**
+ * Yields the entries of a set after the pass's cursor, beginning with the system bucket. Throws QuorumError when the
+ * set has no quorum, and on abort.
+ */
 export async function* walkKeys(set: ErasureSet, pass: Pass, options: WalkKeysOptions = {}): AsyncGenerator<Entry> {
   const { bucket: atBucket, path: atPath } = pass.status;
   const buckets = await bucketsOfSet(set);
@@ -47,7 +50,7 @@ export async function* walkKeys(set: ErasureSet, pass: Pass, options: WalkKeysOp
   }
 }
 
-/** The entries of one bucket after `after.path`. */
+/** The entries of one bucket after `after.path`. Throws QuorumError when the set has no quorum, and on abort. */
 export async function* walkBucket(
   set: ErasureSet,
   pass: Pass,
@@ -94,8 +97,8 @@ export async function waitForIndexes(set: ErasureSet, signal: AbortSignal, of: "
 }
 
 /**
- * Throws QuorumError unless the set can be read. Checked after each listing: while only an empty drive responds, a
- * bucket appears empty, and the cursor would skip keys that were never seen.
+ * Checks that the set can be read, and throws QuorumError otherwise. Checked after each listing: while only an empty
+ * drive responds, a bucket appears empty, and the cursor would skip keys that were never seen.
  */
 export function requireQuorum(set: ErasureSet): void {
   const online = set.present().filter((position) => isOnline(set.drives[position] ?? null));

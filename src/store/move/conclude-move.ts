@@ -33,7 +33,10 @@ export interface Conclusion {
 const NO_OBSTACLE: Conclusion = { obstacle: "" };
 const NAMED_MAX = 5;
 
-/** `first`: the status of the pool's first set. */
+/**
+ * Tries to conclude the move out of a pool, and reports a missing quorum as an obstacle. `first` is the status of the
+ * pool's first set.
+ */
 export async function concludeMove(pool: Pool, first: JobStatus, deps: ConcludeDeps): Promise<Conclusion> {
   try {
     return await conclude(pool, first, deps);
@@ -97,8 +100,9 @@ function endsResize(layout: Layout, pool: Pool): boolean {
 }
 
 /**
- * Versions in quarantine have too few shards to be read, so they cannot move. They would be erased with the pool's
- * drives, and only the operator may decide that. Null: there are none, or the operator has decided.
+ * Reports a pool's quarantine as an obstacle to ending its drain. Versions in quarantine have too few shards to be
+ * read, so they cannot move. They would be erased with the pool's drives, and only the operator may decide that. Null:
+ * there are none, or the operator has decided.
  */
 async function quarantineOf(pool: Pool, { layout }: Pools, reported: string): Promise<Conclusion | null> {
   if (entryOf(layout.current, pool)?.drain?.leavesQuarantine === true) return null;
@@ -116,7 +120,10 @@ async function quarantineOf(pool: Pool, { layout }: Pools, reported: string): Pr
   return { obstacle: `${cause}, such as ${await quarantinedKeys(set)}. ${remedy}`, needsOperator: true };
 }
 
-/** Names are quoted, because a key may have control characters. */
+/**
+ * Names the first keys in a set's quarantine, for a message. Names are quoted, because a key may have control
+ * characters.
+ */
 async function quarantinedKeys(set: ErasureSet): Promise<string> {
   const versions = (await firstQuarantined(set, NAMED_MAX)).flat().map(({ version }) => version);
   const names = new Set(versions.map(({ bucket, path }) => JSON.stringify(`${bucket}/${decodeKey(path)}`)));

@@ -37,7 +37,10 @@ export class MarkJob implements Job {
     private readonly deps: { readonly pools: Pools; readonly log: Log },
   ) {}
 
-  /** A new pass begins with each era, and whenever a drain or a rebalance has begun or ended. */
+  /**
+   * Returns the id of the pass that should run now, or null. A new pass begins with each era, and whenever a drain or a
+   * rebalance has begun or ended.
+   */
   due({ id, endedMs, startedMs }: JobStatus): string | null {
     if (!this.isWanted) return null;
 
@@ -46,7 +49,10 @@ export class MarkJob implements Job {
     return isDone && !hasPassed(REPEAT_MS, startedMs, this.set.clock.nowMs()) ? null : passId;
   }
 
-  /** Null: the set's keys are not to be marked. While a mover runs, unmarked keys keep arriving. */
+  /**
+   * Returns the progress of the marking, or null if the set's keys are not to be marked. While a mover runs, unmarked
+   * keys keep arriving.
+   */
   factsOf({ id, endedMs, keys, found, failed, dropped }: JobStatus): MarkingFacts | null {
     const { activeSets, layout } = this.deps.pools;
     if (!this.isWanted || !activeSets.includes(this.set)) return null;
@@ -65,7 +71,7 @@ export class MarkJob implements Job {
     return Bun.hash.xxHash64(causes).toString(16);
   }
 
-  /** In a rebalance source, the mover would have to remove each mark again. */
+  /** Whether the set's keys should be marked. In a rebalance source, the mover would have to remove each mark again. */
   private get isWanted(): boolean {
     const { pools } = this.deps;
     return pools.hasSeveralPools && pools.markEra !== null && !isMoving(pools.stateOf(this.set));

@@ -15,9 +15,9 @@ export interface MarkingFacts {
 }
 
 export interface MoveSources {
-  /** For the sets whose jobs this node runs. */
+  /** Returns the progress of the marking on the sets whose jobs this node runs. */
   marking(): readonly MarkingFacts[];
-  /** Empty if there is a single pool. */
+  /** Returns the state of each pool, or an empty list if there is a single pool. */
   pools(): Promise<readonly PoolMoveFacts[]>;
   resize(pools: readonly PoolMoveFacts[]): ResizeFacts | undefined;
 }

@@ -10,11 +10,11 @@ import { MOVE, type MoveDeps, MoveJob, STREAMS_MAX } from "./mover.ts";
 export type MoveJobsDeps = MoveDeps & Omit<KeyPacerDeps, "clock">;
 
 export interface MoveJobs {
-  /** For the sets whose jobs this node runs. */
+  /** Returns the progress of the marking on the sets whose jobs this node runs. */
   markingFacts(): MarkingFacts[];
 }
 
-/** Adds nothing to a store with one pool. */
+/** Registers the jobs that move and mark keys, unless the store has only one pool. */
 export function addMoveJobs(jobs: JobTable, deps: MoveJobsDeps): MoveJobs {
   const { pools, load, eventLoopLag, threadCpuMs } = deps;
   if (pools.options.pools.length === 1) return { markingFacts: () => [] };

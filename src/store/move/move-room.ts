@@ -107,7 +107,7 @@ export class MoveRoom {
     return { sets, [Symbol.dispose]: release };
   }
 
-  /** Null: a target has room. */
+  /** Returns the shortage that keeps a version from moving, or null if a target has room. */
   async shortageOf(wanted: WantedRoom): Promise<Shortage | null> {
     return this.shortageInAll(await this.measureTargets(wanted), wanted.sizeBytes);
   }
@@ -145,7 +145,10 @@ export class MoveRoom {
 
   // ---- measurements
 
-  /** Only a target that seems short is worth a new measurement, and the search for drives that the drain frees. */
+  /**
+   * Returns the space of each target. Only a target that seems short is worth a new measurement, and the search for
+   * drives that the drain frees.
+   */
   private measureTargets({ source, targets, sizeBytes }: WantedRoom): Promise<Target[]> {
     const measure = async (set: ErasureSet): Promise<Target> => {
       const cached = await this.targetOf(set, FRESH_MS.roomy, []);
@@ -155,7 +158,10 @@ export class MoveRoom {
     return Promise.all(targets.map(measure));
   }
 
-  /** Drives that do not respond are left out. Without enough of the others, the write fails by itself. */
+  /**
+   * Returns the space on a target's drives, measured at most `ageMsMax` ago. Drives that do not respond are left out.
+   * Without enough of the others, the write fails by itself.
+   */
   private async targetOf(set: ErasureSet, ageMsMax: number, freed: readonly Freed[]): Promise<Target> {
     const { spaces, seenBytes } = this.measurementOf(set, ageMsMax);
     const measured = await spaces;

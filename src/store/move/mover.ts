@@ -107,12 +107,15 @@ export class MoveJob implements Job {
       : { type: "decommission", name: "decommission.DecommissionObject" };
   }
 
-  /** A rebalance overshoots its target by the keys that are in flight. */
+  /** The number of keys that move at once. A rebalance overshoots its target by the keys that are in flight. */
   get concurrency(): number {
     return this.isRebalanceSource ? FILES_MAX : DRAIN_KEYS_MAX;
   }
 
-  /** A pass that has moved keys is followed by the next one at once. Only once, because the lease may be lost. */
+  /**
+   * Returns the delay before the next pass. A pass that has moved keys is followed by the next one at once. Only once,
+   * because the lease may be lost.
+   */
   takeDelayMs(): number {
     const isDue = this.isNextPassDue;
     this.isNextPassDue = false;
@@ -253,7 +256,10 @@ export class MoveJob implements Job {
     }
   }
 
-  /** A new layout also ends the wait: the move may be canceled, or another pool may be open. */
+  /**
+   * Waits until a target has room, unless the version is too large to wait for. A new layout also ends the wait: the
+   * move may be canceled, or another pool may be open.
+   */
   private async awaitRoom(wanted: WantedRoom, pass: Pass): Promise<void> {
     const { layout } = this.deps.pools;
     const { clock } = this.set;
@@ -278,7 +284,7 @@ export class MoveJob implements Job {
     }
   }
 
-  /** Disposing of it releases the room of the last version. */
+  /** Returns the control that paces the move of one key. Disposing of it releases the room of the last version. */
   private controlOf(pass: Pass): MoveControl & Disposable {
     const record = this.recordOf(pass.status);
     let claim: RoomClaim | null = null;
@@ -341,7 +347,10 @@ export class MoveJob implements Job {
     this.sample = { atMs: clock.elapsedMs(), versions: record.versions, bytes: 0 };
   }
 
-  /** The other pools need the bucket's directory: for its keys, and to list the buckets when this one is gone. */
+  /**
+   * Creates a bucket in all pools, if it still exists. The other pools need the bucket's directory: for its keys, and
+   * to list the buckets when this one is gone.
+   */
   private makeBucket(name: string): Promise<void> {
     if (this.lastBucket?.name === name) return this.lastBucket.made;
 

@@ -72,7 +72,7 @@ export interface PoolMovesDeps {
 export interface Operator {
   /** The name for the log. */
   readonly user: string;
-  /** Called inside of a change of the layout. It may throw, and then nothing changes. */
+  /** Confirms the order, from within the change of the layout. It may throw, and then nothing changes. */
   confirm(): void;
 }
 
@@ -97,6 +97,10 @@ export class PoolMoves {
 
   // ---- operator commands. They throw LayoutChangeError and QuorumError.
 
+  /**
+   * Starts to drain these pools. Throws LayoutChangeError if a resize or a rebalance is running, a pool cannot be
+   * drained, or the other pools lack the room or parity. Throws QuorumError if the layout cannot be stored.
+   */
   async drain(some: readonly Pool[], operator: Operator, leavesQuarantine = false): Promise<void> {
     // Repeating the order for a pool that is being drained only follows it, or leaves its quarantine.
     if (!some.every((pool) => isMoving(this.deps.pools.layout.stateOf(pool)))) this.refuseDuringResize();
@@ -115,7 +119,10 @@ export class PoolMoves {
     }
   }
 
-  /** The objects would end with less parity than configured, and no node would start without the drained pools. */
+  /**
+   * Refuses a drain that would leave only pools with lowered parity open. The objects would end with less parity than
+   * configured, and no node would start without the drained pools.
+   */
   private requireParity(layout: Layout): void {
     const open = this.deps.pools.options.pools.filter((pool) => entryOf(layout, pool)?.state === "open");
     if (open.some(({ isParityLowered }) => isParityLowered !== true)) return;
@@ -126,6 +133,10 @@ export class PoolMoves {
     );
   }
 
+  /**
+   * Cancels a drain and reopens the pool. Throws LayoutChangeError if the pool belongs to a running resize, or its
+   * drives no longer accept objects. Throws QuorumError if the layout cannot be stored.
+   */
   async cancel(pool: Pool, operator: Operator): Promise<void> {
     const { sources = [], targets = [] } = this.deps.resize ?? {};
     if (sources.includes(pool.id) || targets.includes(pool.id)) this.refuseDuringResize();
@@ -142,7 +153,10 @@ export class PoolMoves {
     if (isChanged) log.info("drain stopped", { ...this.fieldsOf(pool), user: operator.user, ...moved });
   }
 
-  /** Returns the id of the rebalance. */
+  /**
+   * Starts a rebalance and returns its id. Throws LayoutChangeError if another move is running, fewer than two pools
+   * are open, or a pool is offline. Throws QuorumError if the layout cannot be stored.
+   */
   async rebalance(operator: Operator): Promise<string> {
     const { pools, log } = this.deps;
     this.refuseDuringResize();
@@ -162,12 +176,18 @@ export class PoolMoves {
     if (isChanged) this.deps.log.info("rebalance stopped", { user: operator.user });
   }
 
-  /** `bandwidth`: bytes per second for each set; 0 = no limit; null = as each node is configured. */
+  /**
+   * Sets the bandwidth limit of all moves. `bandwidth`: bytes per second for each set; 0 = no limit; null = as each
+   * node is configured. Throws QuorumError if the layout cannot be stored.
+   */
   async limit(bandwidth: number | null, operator: Operator): Promise<void> {
     await this.change(operator, (layout) => ({ ...layout, bandwidth }));
   }
 
-  /** Starts the drain of this node's resize. If that turns one back, it first ends the drain of the targets. */
+  /**
+   * Starts the drain of this node's resize. If that turns one back, it first ends the drain of the targets. Throws
+   * LayoutChangeError if the drain is refused. Throws QuorumError if the layout cannot be stored.
+   */
   async resize(sources: readonly Pool[], targets: readonly Pool[]): Promise<void> {
     const { pools, log } = this.deps;
     const wanted = present(this.deps.resize, "a resize to start");
@@ -178,7 +198,10 @@ export class PoolMoves {
     if (isChanged) log.info("resize started", { from: wanted.from.join(" "), to: wanted.to.join(" ") });
   }
 
-  /** The arguments decide where the objects of a resize go. The nodes would undo any other order at once. */
+  /**
+   * Refuses an operator's order while a resize is running. The arguments decide where the objects of a resize go. The
+   * nodes would undo any other order at once.
+   */
   private refuseDuringResize(): void {
     const { resize, pools } = this.deps;
     if (resize === null || resize.sources.every((id) => pools.layout.stateOf({ id }) === "drained")) return;
@@ -202,12 +225,15 @@ export class PoolMoves {
     return { after, isChanged };
   }
 
-  /** The log counts pools from 1, as the screens do. */
+  /** Returns the log fields that identify a pool. The log counts pools from 1, as the screens do. */
   private fieldsOf(pool: Pool): { readonly pool: number; readonly argument: string } {
     return { pool: this.deps.pools.options.pools.indexOf(pool) + 1, argument: pool.argument };
   }
 
-  /** `drained`: the pools that the order is to drain. */
+  /**
+   * Prepares a change of the layout, with a new id and the current sizes of the pools. `drained`: the pools that the
+   * order is to drain.
+   */
   private async order(drained: readonly Pool[]): Promise<LayoutChange> {
     const { clock, rng } = this.deps;
     const id = [...rng.fill(new Uint8Array(ID_LENGTH))].map((byte) => ID_DIGITS[byte % ID_DIGITS.length]).join("");
@@ -243,7 +269,10 @@ export class PoolMoves {
     return { sizes, deleteBytes: deleteBytesFor(held, targets, space) };
   }
 
-  /** Used space includes other programs' files, and the key index knows nothing of compression. The lesser counts. */
+  /**
+   * Estimates how many bytes a pool holds. Used space includes other programs' files, and the key index knows nothing
+   * of compression. The lesser counts.
+   */
   private async holdingOf(pool: Pool, space: StoreSpace): Promise<Holding> {
     // All that is used on its file systems may be this pool's, whoever else is on them.
     const { totalBytes, freeBytes } = space.of(pool.sets).usable();
@@ -256,7 +285,9 @@ export class PoolMoves {
     return { dataBytes: Math.min(stored.bytes, usedBytes - dataShards * overheadBytes), overheadBytes };
   }
 
-  /** Null: the key indexes are incomplete, or too few drives respond. */
+  /**
+   * Counts the versions and bytes in a pool. Returns null if the key indexes are incomplete, or too few drives respond.
+   */
   private async storedIn({ sets }: Pool): Promise<{ versions: number; bytes: number } | null> {
     const buckets = await bucketsOfSet(sets[0] as ErasureSet).catch(nullIfUnavailable);
     if (buckets === null) return null;
@@ -300,7 +331,10 @@ export class PoolMoves {
     };
   }
 
-  /** The drives of a pool count for the pool that takes its objects if that is on them too. It shows what it holds. */
+  /**
+   * Returns the space to show for a pool. If the pool that takes its objects is on the same drives, the drives count
+   * for that pool, and the draining pool shows only what it holds.
+   */
   private spaceOf(pool: Pool, space: StoreSpace, drain: MoveFacts | null): Space {
     if (!space.isCededBy(pool.sets)) return space.usable(pool.sets);
     if (drain?.outcome !== "running") return space.of(pool.sets).usable();
@@ -438,7 +472,10 @@ const NO_PROGRESS: Progress = {
   obstacle: "",
 };
 
-/** Small versions cost by their number and large ones by their size, so the longer of the two estimates counts. */
+/**
+ * Estimates the remaining time of a move, or returns null. Small versions cost by their number and large ones by their
+ * size, so the longer of the two estimates counts.
+ */
 function secondsLeft({ versionsLeft, bytesLeft, versionsPerSecond, bytesPerSecond }: Progress): number | null {
   const estimates: number[] = [];
   if (versionsLeft !== null && versionsPerSecond > 0) estimates.push(versionsLeft / versionsPerSecond);

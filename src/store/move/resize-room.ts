@@ -34,7 +34,10 @@ export interface Room {
   readonly fullest: { readonly neededBytes: number; readonly roomBytes: number };
 }
 
-/** Null: this node lacks drives of one of the pools, so it cannot tell. */
+/**
+ * Computes how much room a resize needs, and how much its targets have. Returns null if this node lacks drives of one
+ * of the pools, so that it cannot tell.
+ */
 export function roomFor(sources: readonly SourcePool[], targets: readonly MeasuredPool[]): Room | null {
   if (![...sources, ...targets].every(isMeasured)) return null;
 
@@ -119,7 +122,10 @@ function isMeasured({ sets }: MeasuredPool): boolean {
   return sets.some((set) => set.length > 0);
 }
 
-/** The smallest drive decides for its set. A set on other nodes is taken to be like this node's drives of its pool. */
+/**
+ * Returns the bytes that these pools can hold without parity. The smallest drive decides for its set. A set on other
+ * nodes is taken to be like this node's drives of its pool.
+ */
 function usableBytes(pools: readonly MeasuredPool[], bytesOf: (drive: SharedSpace) => number): number {
   let bytes = 0;
   for (const { sets, dataShards } of pools) {

@@ -52,7 +52,7 @@ export class Resizer {
     deps.pools.layout.changes.listen(() => this.loop.wake());
   }
 
-  /** `all`: what `PoolMoves.status` has returned. */
+  /** Returns the state of the resize. `all` is the result of `PoolMoves.status`. */
   facts(all: readonly PoolMoveFacts[]): ResizeFacts {
     const { wanted, pools } = this.deps;
     const sources = pools.options.pools.flatMap(({ id }, i) => (wanted.sources.includes(id) ? (all[i] ?? []) : []));
@@ -120,7 +120,10 @@ export class Resizer {
     return isRecorded(layoutStore.current, wanted) && states.every((state) => isMoving(state) || state === "drained");
   }
 
-  /** The resize is turned back before its new pool has joined, and some nodes may never name that pool. */
+  /**
+   * Gives up a resize that was turned back before its new pool joined, because some nodes may never name that pool.
+   * Returns what it still waits for, or null.
+   */
   private async abandon(nodes: readonly Surveyed[]): Promise<ResizeWait | null> {
     const { wanted, pools, layoutStore, clock, log } = this.deps;
     if (!wanted.isTurnedBack) return { reason: "the old pool is not a part of this store", needsOperator: true };
@@ -135,7 +138,7 @@ export class Resizer {
     return null;
   }
 
-  /** Null: every node wants this resize. */
+  /** Names the nodes that were not started for this resize. Returns null if every node wants it. */
   private disagreementOf(nodes: readonly Surveyed[]): string | null {
     const { sources, targets } = this.deps.wanted;
     const complaintOf = ({ status }: Surveyed): string => {
@@ -151,7 +154,10 @@ export class Resizer {
     return groups.map(([complaint, some]) => `${namesOf(some)}: ${complaint}`).join("; ") || null;
   }
 
-  /** Any node could change the layout. Only one does, and the others show its refusal. */
+  /**
+   * Starts the drain of the resize, or returns what it waits for. Any node could change the layout. Only one does, and
+   * the others show its refusal.
+   */
   private async begin(nodes: readonly Surveyed[]): Promise<ResizeWait | null> {
     const { wanted, membership, moves } = this.deps;
     const [first] = nodes.toSorted((a, b) => a.number - b.number);

@@ -40,14 +40,20 @@ export class LinkWriter {
   private isLeaseRefused = false;
   private renewal: Promise<DriveOutcome<boolean>> | null = null;
 
-  /** `kind`: "whole" is one write that creates the file. For "append" the drive has created it. */
+  /**
+   * Creates a writer for one staged file. `kind`: "whole" is one write that creates the file. For "append" the drive
+   * has created it.
+   */
   constructor(
     private readonly target: LinkTarget,
     private readonly file: StagedFile,
     private readonly kind: keyof typeof BYTES_MIN,
   ) {}
 
-  /** Null: the bytes were not written, or perhaps only in part, and are to be sent by RPC. */
+  /**
+   * Writes bytes over a shard link. Returns null if they were not written, or perhaps only in part. The caller must
+   * then send them by RPC.
+   */
   async write(bytes: Uint8Array, offset: number): Promise<DriveOutcome<void> | null> {
     const { slots, links } = this.target;
     if (bytes.length < BYTES_MIN[this.kind] || bytes.length > LINK_MEMORY_BYTES || this.isLeaseRefused) return null;
@@ -108,7 +114,10 @@ export class LinkWriter {
     return this.renewal;
   }
 
-  /** A lease replaces the one before it, so it covers the writes in flight too. */
+  /**
+   * Leases space on the drive for `bytes` more bytes. A lease replaces the one before it, so it covers the writes in
+   * flight too.
+   */
   private async requestLease(bytes: number): Promise<DriveOutcome<boolean>> {
     const { drive, links } = this.target;
     const upToBytes = this.sentBytes + bytes;

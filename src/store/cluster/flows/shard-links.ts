@@ -68,7 +68,7 @@ export class ShardLinks implements LinkPool {
     else this.close(link);
   }
 
-  /** Called when the peer's connections are lost. Requests in flight fail at once. */
+  /** Closes all links, after the peer's connections were lost. Requests in flight fail at once. */
   closeAll(): void {
     this.generation++;
     this.failures = 0;

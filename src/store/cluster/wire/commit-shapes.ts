@@ -68,7 +68,10 @@ function writeData(to: MsgpackWriter, data: DataSource): void {
   }
 }
 
-/** `bulk`: the frame's bulk, which carries the inline data that the fields leave empty; null = there is none. */
+/**
+ * Decodes the data source of a put. `bulk`: the frame's bulk, which carries the inline data that the fields leave
+ * empty; null = there is none.
+ */
 function readData(from: MsgpackReader, bulk: Uint8Array | null): DataSource {
   const kind = from.uint();
   if (kind === DATA.inline) {
@@ -87,7 +90,7 @@ function readData(from: MsgpackReader, bulk: Uint8Array | null): DataSource {
   throw new UnknownValueError(`unknown data kind ${kind}`);
 }
 
-/** The version is decoded here, so that an invalid one never reaches a drive. */
+/** Decodes a put. The version is decoded here, so that an invalid one never reaches a drive. */
 function readPut(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8Array | null): PutChange {
   const versionId = names.versionId.read(from);
   const dataDir = names.nameOrNone.read(from);
@@ -159,8 +162,8 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
 }
 
 /**
- * Throws FormatError if a change contains a version that cannot be decoded. Once stored, it would make every reader of
- * the key throw, on all nodes. The version of a put is already decoded when the put is read.
+ * Validates the versions in a change, and throws FormatError if one cannot be decoded. Once stored, such a version
+ * would make every reader of the key throw, on all nodes. The version of a put is already decoded when the put is read.
  */
 export function checkVersions(changed: Change): void {
   if (changed.kind !== "replace") return;

@@ -23,7 +23,7 @@ export function errorNumber(error: DriveError): number {
   return ERROR_NUMBERS[error.code];
 }
 
-/** Details other than strings, numbers and booleans are not sent. */
+/** Encodes a DriveError. Details other than strings, numbers and booleans are not sent. */
 export function writeError(to: MsgpackWriter, { message, detail }: DriveError): void {
   to.str(message.slice(0, WORDS_MAX));
 
@@ -48,7 +48,10 @@ export function readError(number: number, from: MsgpackReader): DriveError {
   return new DriveError(code, message, Object.fromEntries(detail));
 }
 
-/** A response of a later release. "Io" claims nothing: neither that something is absent, nor that nothing changed. */
+/**
+ * Returns the error for a response that only a later release understands. "Io" claims nothing: neither that something
+ * is absent, nor that nothing changed.
+ */
 export function unknownOutcome(message: string): DriveError {
   return new DriveError("Io", message);
 }

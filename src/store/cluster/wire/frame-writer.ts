@@ -34,7 +34,7 @@ export class FrameWriter {
   private isOver = false;
   private unsent: (() => void)[] = [];
 
-  /** `later` runs a callback at the end of the event-loop tick. */
+  /** Creates the writer of one connection. `later` runs a callback at the end of the event-loop tick. */
   constructor(
     private readonly connection: Connection,
     private readonly later: (run: () => void) => void,
@@ -89,7 +89,7 @@ export class FrameWriter {
     this.flush();
   }
 
-  /** Called when the connection is closed. No caller's memory is read any more. */
+  /** Drops the unsent frames, after the connection was closed. No caller's memory is read any more. */
   end(): void {
     this.isOver = true;
     this.queue = [];
@@ -160,7 +160,7 @@ export class FrameWriter {
     for (const onSent of callbacks) onSent();
   }
 
-  /** The bytes copied since the last cut become a piece. */
+  /** Queues the bytes that were copied since the last cut as one piece. */
   private cut(last: number): void {
     if (this.used > this.cutAt) this.enqueue({ bytes: this.batch.subarray(this.cutAt, this.used), last });
     this.cutAt = this.used;
@@ -190,7 +190,7 @@ export class FrameWriter {
     this.view = new DataView(grown.buffer);
   }
 
-  /** The old buffer lives as long as a queued piece refers to it. */
+  /** Starts a new batch buffer. The old buffer lives as long as a queued piece refers to it. */
   private renew(bytes: number): void {
     assert(this.cutAt === this.used, "what was copied is in the queue");
     this.batch = new Uint8Array(new ArrayBuffer(bytes));

@@ -119,7 +119,10 @@ export function since<T>(version: number, inner: Shape<T>, absent: T): Shape<T> 
   };
 }
 
-/** A record with its members in the order of `members`. Extra members that a newer node appended are skipped. */
+/**
+ * A record with its members in the order of `members`. Extra members that a newer node appended are skipped. Reading
+ * throws FormatError if a required member is missing.
+ */
 export function record<T extends object>(members: { readonly [K in keyof T]-?: Shape<T[K]> }): Shape<T> {
   const each = Object.entries(members) as [keyof T, Shape<T[keyof T]>][];
   const versions = each.map(([, { added }]) => added?.version ?? 0);

@@ -201,7 +201,10 @@ function recordOf(pool: PoolName): Pick<PoolEntry, "id" | "argument" | "nodes" |
   return { id, argument, nodes, format };
 }
 
-/** If the open pools were abandoned as lost, the others must take new keys again. */
+/**
+ * Reopens the pools that can still take data, if no pool is open. If the open pools were abandoned as lost, the others
+ * must take new keys again.
+ */
 function withOneOpen(layout: Layout, nowMs: number): Layout {
   if (layout.pools.some(({ state }) => state === "open")) return layout;
 
@@ -224,7 +227,7 @@ export class KnownLayout {
     return this.newest;
   }
 
-  /** What needs this level may be used: every process runs it, and keeps older builds out. */
+  /** The store's level. What needs this level may be used: every process runs it, and keeps older builds out. */
   get level(): number {
     return this.newest.level ?? FIRST_LEVEL;
   }

@@ -152,7 +152,10 @@ function readDecommission(reader: MsgpackReader): Decommission {
   return out;
 }
 
-/** The encoded layout in a pool.bin that sherd wrote; null = MinIO wrote it. */
+/**
+ * The encoded layout in a pool.bin that sherd wrote; null = MinIO wrote it. Throws FormatError if the file is
+ * malformed.
+ */
 export function layoutInPoolMeta(bytes: Uint8Array): Uint8Array | null {
   const reader = new MsgpackReader(bytes, FORMAT_BYTES);
   for (let left = reader.mapHeader(); left > 0; left--) {
@@ -162,7 +165,7 @@ export function layoutInPoolMeta(bytes: Uint8Array): Uint8Array | null {
   return null;
 }
 
-/** `layout`: the encoded layout of which this file is the report. */
+/** Encodes pool.bin. `layout` is the encoded layout of which this file is the report. */
 export function encodePoolMeta(pools: readonly PoolStatus[], layout?: Uint8Array): Uint8Array {
   const writer = new MsgpackWriter();
   writer.raw(Uint8Array.of(1, 0, 1, 0));

@@ -70,7 +70,10 @@ function statusOf(entry: PoolEntry, id: number): PoolStatus {
   return { id, argument: entry.argument, lastUpdate, decommission: decommissionOf(entry) };
 }
 
-/** MinIO writes nothing to a pool that has this record, whatever its flags say. So an open pool has none. */
+/**
+ * Returns MinIO's decommission record for a pool, or null. MinIO writes nothing to a pool that has this record,
+ * whatever its flags say. So an open pool has none.
+ */
 function decommissionOf({ state, drain }: PoolEntry): Decommission | null {
   if (drain === null || state === "open" || state === "giving" || state === "joining") return null;
 

@@ -94,7 +94,10 @@ export class StoreLevel {
     return this.refused.promise;
   }
 
-  /** `isNew`: this start has found the store unformatted, so there is no release to go back to. */
+  /**
+   * Starts to follow the store's level, and tries to raise the level of a new store at once. `isNew`: this start has
+   * found the store unformatted, so there is no release to go back to.
+   */
   async start(isNew: boolean): Promise<void> {
     this.follow();
     this.wake();
@@ -106,7 +109,10 @@ export class StoreLevel {
     await this.keeping.stop();
   }
 
-  /** Call it when a drive has been attached: it may be empty, or have been away. */
+  /**
+   * Has the drives brought up to the store's level in the background. Call it when a drive has been attached: it may be
+   * empty, or have been away.
+   */
   wake(): void {
     if (!this.hasWork) return;
     this.keeping.wake();
@@ -181,7 +187,7 @@ export class StoreLevel {
     }
   }
 
-  /** One row for each node. */
+  /** Sends `floor` to all processes, and returns their reports as one row for each node. */
   private async survey(floor: number, ownName: string): Promise<NodeLevel[]> {
     const { members } = this.deps;
     const asked = members();
@@ -265,7 +271,9 @@ function factsOf(level: number, nodes: NodeLevel[]): LevelFacts {
   return { level, next, obstacles, nodes };
 }
 
-/** Two processes of one node. Their builds differ only if it has restarted between their reports. */
+/**
+ * Merges the reports of two processes of one node. Their builds differ only if it has restarted between their reports.
+ */
 function merged(one: NodeLevel, other: NodeLevel): NodeLevel {
   const { name } = one;
   if (one.report === null || other.report === null) return { name, report: null };

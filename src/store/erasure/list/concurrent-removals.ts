@@ -22,7 +22,10 @@ const READS_AT_ONCE = 32;
 
 type MakePage = (options: WalkOptions, request: ListRequest) => Promise<ListPage>;
 
-/** Returns the page that `make` makes, corrected if there are several pools. */
+/**
+ * Returns the page that `make` makes, corrected if there are several pools. Throws QuorumError if too few drives
+ * respond, or if too few know what was deleted during the listing.
+ */
 export function pageOverPools(options: WalkOptions, request: ListRequest, make: MakePage): Promise<ListPage> {
   return hasOnePool(options) ? make(options, request) : correctedPage(options, request, make);
 }
@@ -142,7 +145,7 @@ async function withKeysReadAgain(
   };
 }
 
-/** Null: the key is damaged. The page has dealt with that already. */
+/** Reads a key's versions for a listing. Returns null for a damaged key, which the page has dealt with already. */
 async function versionsOf(
   options: WalkOptions,
   request: ListRequest,

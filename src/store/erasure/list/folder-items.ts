@@ -31,7 +31,10 @@ export function itemsOf(folder: Folder, names: Iterable<string>): Item[] {
   return sorted(visibleItems(folder, names));
 }
 
-/** The same for a directory of any size, page by page. Steps before the key `marker` may be left out. */
+/**
+ * Yields the steps of `itemsOf` for a directory of any size, page by page. Steps before the key `marker` may be left
+ * out.
+ */
 export async function* pagesOfItems(
   sets: readonly ErasureSet[],
   folder: Folder,

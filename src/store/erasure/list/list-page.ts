@@ -237,7 +237,10 @@ class IndexedKeys {
     private readonly limit: number,
   ) {}
 
-  /** Keys are spread evenly over the sets of a pool, but any one pool may have the whole page. */
+  /**
+   * Opens a listing of each set's index, sized for the set's expected share of the page. Keys are spread evenly over
+   * the sets of a pool, but any one pool may have the whole page.
+   */
   static async open(sets: readonly ErasureSet[], request: IndexListRequest): Promise<IndexedKeys> {
     const pools = Map.groupBy(sets, ({ poolIndex }) => poolIndex);
     const opening = sets.map((set) => {
@@ -389,7 +392,10 @@ function sameEntry(a: IndexEntry, b: IndexEntry): boolean {
   return a.key === b.key && a.value === b.value && a.group === b.group && !b.inDoubt;
 }
 
-/** Hashing gives a set more keys than this in about one page of 10,000. */
+/**
+ * Adds a margin to the number of keys that a set is expected to contribute. Hashing gives a set more keys than this in
+ * about one page of 10,000.
+ */
 function withMargin(expected: number): number {
   return Math.ceil(expected + 4 * Math.sqrt(expected)) + 1;
 }

@@ -11,7 +11,7 @@ export interface BucketUsageFacts extends BucketUsage {
 }
 
 export interface UsageSources {
-  /** Of the buckets whose key indexes are complete. */
+  /** Returns the usage of the buckets whose key indexes are complete. */
   buckets(): Promise<readonly BucketUsageFacts[]>;
   /** The number of buckets and their contents together. Each is null if it is not known now. */
   contents(): Promise<{ readonly buckets: number; readonly usage: BucketUsage | null } | null>;

@@ -32,8 +32,9 @@ export async function recheckRow(set: ErasureSet, bucket: string, key: string): 
 }
 
 /**
- * As `recheckRow`, for a key that has not been read. If it exists, its rows may be all that proves it, so they are left
- * to the heal that restores the drives' xl.meta.
+ * Corrects the index rows of a key that has not been read, unless the key may exist. Returns whether a row was wrong.
+ * The rows of an existing key may be all that proves it, so they are left to the heal that restores the drives'
+ * xl.meta.
  */
 export async function recheckUnlessLost(set: ErasureSet, bucket: string, key: string): Promise<boolean> {
   const path = await placeOf({ setsOf: () => [set] }, bucket, key);
@@ -48,8 +49,8 @@ export async function recheckUnlessLost(set: ErasureSet, bucket: string, key: st
 }
 
 /**
- * Called when a read found no such key. That is common, so only one drive, preferably a local one, checks its index. A
- * listing shows a stale row only if the drives agree on it.
+ * Corrects stale index rows after a read has found no such key. That is common, so only one drive, preferably a local
+ * one, checks its index. A listing shows a stale row only if the drives agree on it.
  */
 export async function recheckAfterMiss(sets: readonly ErasureSet[], bucket: string, key: string): Promise<void> {
   if (bucket === SYSTEM_BUCKET) return;
@@ -62,7 +63,10 @@ export async function recheckAfterMiss(sets: readonly ErasureSet[], bucket: stri
   }
 }
 
-/** Corrects the rows of all keys with a prefix. It reads the xl.meta of each, and may go a few keys beyond them. */
+/**
+ * Corrects the rows of all keys with a prefix. It reads the xl.meta of each, and may go a few keys beyond them. Throws
+ * the signal's reason when it aborts.
+ */
 export async function recheckPrefix(
   set: ErasureSet,
   { bucket, prefix }: { readonly bucket: string; readonly prefix: string },
@@ -96,7 +100,10 @@ export async function addMissingRow(set: ErasureSet, { bucket, path }: ObjectPat
   );
 }
 
-/** Called when a delete found nothing to delete. `path` is the location of `key` on the drives. */
+/**
+ * Removes the stale index rows and leftover folders of a key, after a delete has found nothing to delete. `path` is the
+ * location of `key` on the drives.
+ */
 export async function clearAfterDelete(set: ErasureSet, path: ObjectPath, key: string): Promise<void> {
   const { bucket } = path;
   await recheckRow(set, bucket, key);

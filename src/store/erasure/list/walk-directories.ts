@@ -17,7 +17,8 @@ type Directory = readonly [ErasureSet, string];
 
 /**
  * Returns, in arbitrary order, all committed keys below `options.prefix` (which ends with a slash), plus some names
- * that are not keys. Does not descend below a name for which `isLeaf` is true.
+ * that are not keys. Does not descend below a name for which `isLeaf` is true. Throws QuorumError if too few drives
+ * respond, or know what was deleted during the walk.
  */
 export async function candidateKeys(options: WalkOptions, isLeaf: IsLeaf): Promise<string[]> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
@@ -28,8 +29,9 @@ export async function candidateKeys(options: WalkOptions, isLeaf: IsLeaf): Promi
 }
 
 /**
- * A key that moves from a pool not yet walked into one already walked is in no listing of a directory. So every key
- * that was removed during the walk is a candidate too. Null: too few drives know which those are.
+ * Walks the directories once, and returns the candidate keys. A key that moves from a pool not yet walked into one
+ * already walked is in no listing of a directory. So every key that was removed during the walk is a candidate too.
+ * Null: too few drives know which those are.
  */
 async function watchedWalk(options: WalkOptions, isLeaf: IsLeaf): Promise<string[] | null> {
   const { prefix } = options;

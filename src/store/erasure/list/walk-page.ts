@@ -93,7 +93,10 @@ function shownOf({ sets, readings }: WalkedKey, all: boolean): readonly VersionS
   return readings.length === 0 ? REMAINS : listedVersions(combine(sets, readings), all);
 }
 
-/** If the marker is a common prefix, an earlier page returned that prefix, and all keys below it are skipped. */
+/**
+ * Moves the cursor past the marker's common prefix. If the marker is a common prefix, an earlier page returned that
+ * prefix, and all keys below it are skipped.
+ */
 function skipGroup(cursor: WalkCursor, request: ListRequest): void {
   if (!request.after.startsWith(request.prefix) || compareKeys(request.after, request.prefix) <= 0) return;
   const group = groupOf(request.after, request);
@@ -169,7 +172,10 @@ function mayHaveVersions({ merged }: KeyReading): boolean {
   return merged.versions.length + merged.undecided.length > 0;
 }
 
-/** `names`: all that the directory has; null = they are too many, and are listed in pages. */
+/**
+ * Yields the keys in and below one directory. `names` has all names in the directory, or is null if there are so many
+ * that they must be listed in pages.
+ */
 async function* walkNames(
   options: WalkOptions,
   cursor: WalkCursor,
@@ -284,8 +290,8 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
 }
 
 /**
- * Readings of several pools may be from different instants, and show a shadowed copy
- * (docs/internals/special-cases.md §6).
+ * Reads a key again to confirm its first readings. Readings of several pools may be from different instants, and show a
+ * shadowed copy (docs/internals/special-cases.md §6).
  */
 async function confirmed(
   sets: readonly ErasureSet[],

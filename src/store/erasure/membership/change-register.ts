@@ -69,7 +69,7 @@ export interface RegisterPool {
   readonly documents: Pick<Store, "changeDocument">;
   /** No two are on the same set. */
   readonly paths: readonly string[];
-  /** False while the pool is unlisted or drained. */
+  /** Whether the pool is in use, that is, neither unlisted nor drained. */
   isUsed(): boolean;
 }
 
@@ -155,12 +155,12 @@ export class ChangeRegister {
     });
   }
 
-  /** False: the cache lease has expired, so peers may have changed documents unnoticed. */
+  /** Whether the cache lease is valid. After it has expired, peers may have changed documents unnoticed. */
   get isGood(): boolean {
     return this.isSingleNode || this.options.clock.elapsedMs() < this.goodUntilMs;
   }
 
-  /** `reader` is called with the changes of peers, from the next poll on. */
+  /** Registers a reader, which is called with the changes of peers from the next poll on. */
   listen(reader: ChangeReader): void {
     this.readers.push(reader);
   }
@@ -246,7 +246,7 @@ export class ChangeRegister {
     if (!isBorrowed) await this.refreshes.join();
   }
 
-  /** False: this node has to poll. */
+  /** Tries to extend the cache lease from a peer's lease. Returns false if this node has to poll. */
   private async borrowLease(): Promise<boolean> {
     const { peers, clock } = this.options;
     const lender = lenderOf(peers);
@@ -279,7 +279,10 @@ export class ChangeRegister {
     return this.usedCopies.some(({ unnoted }) => unnoted.size > 0);
   }
 
-  /** Equal on nodes that use the same copies, and have applied the same changes of each. */
+  /**
+   * This node's position in each copy, as text. The text is equal on nodes that use the same copies, and have applied
+   * the same changes of each.
+   */
   private get positions(): string {
     return this.usedCopies.map((copy) => `${nameOf(copy)} ${copy.taken}`).join("\n");
   }
@@ -350,7 +353,10 @@ export class ChangeRegister {
     }
   }
 
-  /** False: a cache is stale, for example because a document is corrupt. The next poll retries. */
+  /**
+   * Passes changes to all readers. Returns false if a cache stays stale, for example because a document is corrupt. The
+   * next poll retries.
+   */
   private async applyChanges(changed: readonly string[] | null): Promise<boolean> {
     try {
       for (const reader of this.readers) await reader(changed);
@@ -382,7 +388,7 @@ function hasQuorum(visits: readonly Visit[], succeeded: (visit: Visit) => boolea
   return isEnough(pools.filter((own) => isEnough(own.filter(succeeded).length, own.length)).length, pools.length);
 }
 
-/** Throws the error of a copy that could not be read, unless the others are enough to show every change. */
+/** Checks that enough copies were read to show every change. Otherwise it throws the error of an unreadable copy. */
 function requireReadQuorum(visits: readonly Visit[]): void {
   if (hasQuorum(visits, ({ found }) => found !== null, isHalf)) return;
   throw visits.find(({ found }) => found === null)?.error;

@@ -113,7 +113,10 @@ export class LayoutStore {
     pools.layout.needsNewEra = false;
   }
 
-  /** Does not wait for the other nodes, which may be starting too. */
+  /**
+   * Commits a change of the layout, and announces it in the background. Does not wait for the other nodes, which may be
+   * starting too.
+   */
   private async commitAndAnnounce(change: (current: Layout) => Layout): Promise<void> {
     const { pools, register } = this.deps;
     const { isChanged } = await this.commit(change);
@@ -129,7 +132,10 @@ export class LayoutStore {
     return this.loop.stop();
   }
 
-  /** A node may die between a change and its announcement, so the layout is polled while keys move. */
+  /**
+   * Refreshes the layout if it may be stale, and catches up on its era and its reports. A node may die between a change
+   * and its announcement, so the layout is polled while keys move.
+   */
   private async poll(): Promise<void> {
     const { pools, register } = this.deps;
     const isBusy = this.current.pools.some(({ state }) => isMoving(state));
@@ -139,7 +145,7 @@ export class LayoutStore {
     await this.publish().catch(nullIfUnavailable);
   }
 
-  /** Adopts the newest layout that can be read now. */
+  /** Adopts the newest layout that can be read now. Throws NewerDocumentError if the layout needs a newer release. */
   async refresh(): Promise<void> {
     const { pools } = this.deps;
     try {

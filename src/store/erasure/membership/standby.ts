@@ -210,7 +210,7 @@ export class Standby implements DocumentFallback {
     return leastMs + DELAY_MS.perDocument * this.documentCount;
   }
 
-  /** Changes that follow within `ms` share the save. */
+  /** Schedules a save, unless one is scheduled already. Changes that follow within `ms` share the save. */
   private saveIn(ms: number): void {
     if (!this.isStopped) this.cancelSave ??= this.deps.clock.after(ms, () => this.saving.wake());
   }

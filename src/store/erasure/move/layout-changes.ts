@@ -105,14 +105,14 @@ export function cancelDrain(layout: Layout, poolId: string, moved: Drain["moved"
   return withEntry(layout, poolId, { state: "open", changedMs: nowMs, drain });
 }
 
-/** Does nothing if that drain was canceled meanwhile. */
+/** Returns the layout with a draining pool sealed, or unchanged if that drain was canceled meanwhile. */
 export function sealPool(layout: Layout, poolId: string, drainId: string, nowMs: number): Layout {
   const entry = entryOf(layout, { id: poolId });
   if (entry?.state !== "draining" || entry.drain?.id !== drainId) return layout;
   return withEntry(layout, poolId, { state: "sealed", changedMs: nowMs });
 }
 
-/** To be called when every set of a sealed pool is proved to be empty. */
+/** Returns the layout with a sealed pool marked as drained. Every set of the pool must be proved empty first. */
 export function finishDrain(layout: Layout, poolId: string, moved: Drain["moved"], nowMs: number): Layout {
   const entry = entryOf(layout, { id: poolId });
   if (entry?.state !== "sealed" || entry.drain === null) return layout;

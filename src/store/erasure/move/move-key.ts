@@ -33,9 +33,11 @@ import { dropSource } from "./drop-source.ts";
 const ATTEMPTS_MAX = 4;
 
 export interface MoveControl {
-  /** Awaited before this many bytes are copied, never under the key's lock. It may throw to end the move. */
+  /**
+   * Waits until this many bytes may be copied, and is never called under the key's lock. It may throw to end the move.
+   */
   pace(bytes: number): Promise<void>;
-  /** Awaited before data are streamed from files. The result is disposed when they are staged. */
+  /** Waits until data may be streamed from files. The result is disposed when they are staged. */
   admit?(sizeBytes: number): Promise<Disposable | null>;
   /** Called after a version was copied, with its stored size. */
   copied?(sizeBytes: number): void;
@@ -223,7 +225,7 @@ class KeyMove implements AsyncDisposable {
     return "step";
   }
 
-  /** The versions of a key stay together where they can. */
+  /** Chooses the set that receives a version. The versions of a key stay together where they can. */
   private async targetFor(located: LocatedKey, sizeBytes: number): Promise<ErasureSet> {
     const { pools, key, source, control } = this;
     const sets = located.pools.map(({ set }) => set);

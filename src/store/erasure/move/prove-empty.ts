@@ -73,7 +73,10 @@ class Proof {
     }
   }
 
-  /** Null: a drive has too many for one listing. */
+  /**
+   * Returns each drive's directories below a key, and records the key as found unless a majority lacks it. Returns null
+   * if a drive has too many directories for one listing.
+   */
   private async namesBelowKey(key: ObjectPath): Promise<(readonly string[])[] | null> {
     const readings = await this.queryAll((drive) => drive.readWithChildren(key));
     const without = readings.filter(

@@ -37,7 +37,10 @@ export class CommitAttempts implements Disposable {
   /** The request's version, once it is committed with too few spare shards. */
   private written: Underreplicated | null = null;
 
-  /** `sets`: those of the key. `lock`: the key's lock in this process, which is released on disposal. */
+  /**
+   * Prepares the attempts of one commit. `sets` are the key's sets. `lock` is the key's lock in this process, which is
+   * released on disposal.
+   */
   constructor(
     private readonly host: CommitHost,
     private readonly path: ObjectPath,
@@ -47,7 +50,7 @@ export class CommitAttempts implements Disposable {
     this.rereads = new Rereads(sets, nameOf(path));
   }
 
-  /** Returns and throws as Store.commit. */
+  /** Attempts the commit until it succeeds or cannot be retried. Returns and throws as Store.commit. */
   async run(first: CommitRequest): Promise<Committed | null> {
     for (let request = first; ; ) {
       if (this.rereads.mustQueue()) await this.rereads.queue();
@@ -88,8 +91,9 @@ export class CommitAttempts implements Disposable {
   }
 
   /**
-   * A drive that missed a version refuses to patch it, and while another drive is away that costs the quorum. The heal
-   * queue would get to the key only after its cooldown, so the writer heals it. A heal takes the key's lock itself.
+   * Heals the key between two attempts. A drive that missed a version refuses to patch it, and while another drive is
+   * away that costs the quorum. The heal queue would get to the key only after its cooldown, so the writer heals it. A
+   * heal takes the key's lock itself.
    */
   private async heal(): Promise<void> {
     const { locks } = this.host;

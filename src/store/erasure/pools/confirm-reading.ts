@@ -38,8 +38,9 @@ export async function decideOn<T>(
 }
 
 /**
- * Equal stamps vouch only for the second reading. A drive that only the first one heard may have taken a removal since,
- * which the others count for without a change.
+ * Returns the versions of a reading as text, for a comparison with another reading. Equal stamps vouch only for the
+ * second reading. A drive that only the first one heard may have taken a removal since, which the others count for
+ * without a change.
  */
 function versionsOf({ pools }: LocatedKey): string {
   return headersIn(pools)

@@ -93,7 +93,7 @@ export class Documents {
     return { bytes, dataDir, modTimeNs };
   }
 
-  /** See Store.hasStrayCopy. */
+  /** Whether a drive has a settled copy of a document that reads as absent. See Store.hasStrayCopy. */
   async hasStrayCopy(path: string): Promise<boolean> {
     const key = { bucket: SYSTEM_BUCKET, path };
     const readings = await Promise.all(this.host.setsOf(key).map((set) => readKeyInTime(set, key)));
@@ -114,7 +114,7 @@ export class Documents {
     await this.commit(path, "latest", removalOf);
   }
 
-  /** See Store.prepareDiscard. */
+  /** Returns a function that removes a possibly corrupt document. See Store.prepareDiscard. */
   async prepareDiscard(path: string): Promise<() => Promise<void>> {
     const seen = await this.host.readVersion(SYSTEM_BUCKET, path).catch((error: unknown) => {
       if (isCorruptMetaError(error)) return null;
@@ -127,7 +127,10 @@ export class Documents {
     };
   }
 
-  /** Changes a document; see Store.changeDocument. */
+  /**
+   * Changes a document; see Store.changeDocument. Throws QuorumError if too few drives take part, or if other changes
+   * keep coming first.
+   */
   async change(path: string, change: DocumentChange): Promise<Committed | null> {
     using _ = await this.changing.acquire(path);
 

@@ -2,7 +2,10 @@
 import type { ObjectPath } from "#store/storage/drive/drive.ts";
 
 export interface KeyGate {
-  /** Called before each commit. Dispose the result when the commit has ended. Throws QuorumError. */
+  /**
+   * Decides whether a key may be written, before each commit. Dispose the result when the commit has ended. Throws
+   * QuorumError if too few drives respond.
+   */
   admit(key: ObjectPath): Promise<Admission>;
 }
 

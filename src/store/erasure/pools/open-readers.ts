@@ -33,7 +33,10 @@ interface VersionRequest {
   readonly versionId: string | undefined;
 }
 
-/** `Store.openVersion`. `tries`: how often the version was replaced between reading its metadata and pinning it. */
+/**
+ * Opens a version and pins its data, for `Store.openVersion`. `tries`: how often the version was replaced between
+ * reading its metadata and pinning it.
+ */
 export async function openVersion(pools: KeySource, request: VersionRequest, tries = 0): Promise<VersionReader | null> {
   const { bucket, key, versionId } = request;
   const place = placeOf(pools, bucket, key);
@@ -65,7 +68,10 @@ export async function openVersion(pools: KeySource, request: VersionRequest, tri
   return await (tries + 1 === REPLACED_UNLOCKED ? readLocked(pools, path, null, again) : again());
 }
 
-/** `Store.openKey`. Reading the key again for each of n versions would move n whole xl.meta from every drive. */
+/**
+ * Reads a key once so that any of its versions can be opened, for `Store.openKey`. Reading the key again for each of n
+ * versions would move n whole xl.meta from every drive.
+ */
 export async function openKey(pools: KeySource, bucket: string, key: string): Promise<KeyReader> {
   const path = await placeOf(pools, bucket, key);
   const sets = pools.setsOf(path);
@@ -96,7 +102,10 @@ export async function openKey(pools: KeySource, bucket: string, key: string): Pr
   return { versions, open, [Symbol.dispose]: () => keyPin[Symbol.dispose]() };
 }
 
-/** The reader takes over `pin`. Null: the data were removed since the read. `isLastTry`: open what is left of them. */
+/**
+ * Opens a reader for a version that has been located. The reader takes over `pin`. Null: the data were removed since
+ * the read. `isLastTry`: open what is left of them.
+ */
 async function openFound(
   located: LocatedKey,
   found: Found,

@@ -17,7 +17,10 @@ export interface RemovalPaths {
   onReading(request: CommitRequest): Promise<Committed | null>;
 }
 
-/** `set`: the key's set in the only pool. Returns and throws as Store.commit. */
+/**
+ * Removes a version based on the local drive's cached state, and falls back to a quorum read. `set` is the key's set in
+ * the only pool. Returns and throws as Store.commit.
+ */
 export async function removeWithoutRead(
   set: ErasureSet,
   key: ObjectPath,
@@ -43,7 +46,10 @@ export async function removeWithoutRead(
   return await paths.onReading(request);
 }
 
-/** Null if the key is contended or being settled, a drive is impaired, or the local drive has no cached state. */
+/**
+ * Guesses a key's reading from the state that a local drive has in memory. Null if the key is contended or being
+ * settled, a drive is impaired, or the local drive has no cached state.
+ */
 function guessKey(set: ErasureSet, key: ObjectPath): KeyReading | null {
   const name = nameOf(key);
   if (set.contended?.wantsLock(name) === true || set.unsettled.has(name) || !isWhole(set, key)) return null;

@@ -121,7 +121,10 @@ export class PoolChooser {
     return sharesOf(spaces, countSharers([spaces]));
   }
 
-  /** A set counts from its first measurement on, so that no write waits for a set that it does not use. */
+  /**
+   * Returns the fraction of its file systems that a set gets when all open sets share them. A set counts from its first
+   * measurement on, so that no write waits for a set that it does not use.
+   */
   private ownFractionOf(set: ErasureSet): number {
     const known = this.ownFractions.get(set);
     if (known !== undefined) return known;

@@ -150,18 +150,21 @@ export class Pools implements Store {
     this.layout.changes.listen(() => this.followLayout());
   }
 
-  /** The replay heals keys of these pools, so it is built after them. */
+  /** Installs the replay of missed removals. The replay heals keys of these pools, so it is built after them. */
   useRemovalReplay(replay: NonNullable<Pools["removalReplay"]>): void {
     assert(this.removalReplay === null, "one replay serves the pools");
     this.removalReplay = replay;
   }
 
-  /** From now on, every commit and every new upload must pass the gate. */
+  /** Installs a gate, which every later commit and new upload must pass. */
   useGate(gate: KeyGate): void {
     this.gate = gate;
   }
 
-  /** A drained pool is permanently empty, so requests that still read it and those that do not see the same. */
+  /**
+   * Updates the pools and sets in use from the layout. A drained pool is permanently empty, so requests that still read
+   * it and those that do not see the same.
+   */
   private followLayout(): void {
     const { pools, deploymentId } = this.options;
     this.readable = pools
@@ -334,7 +337,10 @@ export class Pools implements Store {
 
   // ---- versions
 
-  /** Reads a key for a reader: in all pools, or in the one that has its mark. `isLocked`: the caller has its lock. */
+  /**
+   * Reads a key for a reader: in all pools, or in the one that has its mark. `isLocked`: the caller has its lock.
+   * Throws QuorumError if too few drives respond, a write is in doubt, or the key changes faster than it can be read.
+   */
   async locate(path: ObjectPath, isLocked = false): Promise<LocatedKey> {
     const located = await this.locateOnce(path, isLocked);
     if (isLocked || !hasUndecided(located)) return located;
@@ -484,7 +490,10 @@ export class Pools implements Store {
     });
   }
 
-  /** Implements CommitHost.commitLocked. Without a `guess`, the key is read if the request needs that. */
+  /**
+   * Implements CommitHost.commitLocked. Without a `guess`, the key is read if the request needs that. Throws like
+   * `Store.commit`.
+   */
   async commitLocked(request: CommitRequest, path: ObjectPath, guess: LocatedKey | null): Promise<Committed | null> {
     request.signal.throwIfAborted();
 
@@ -611,7 +620,7 @@ export class Pools implements Store {
     return this.uploads.list(bucket, prefix, pause, skips);
   }
 
-  /** See Uploads.metadata. */
+  /** Yields the MetaSys of every open upload, including MinIO's. Throws QuorumError if too few drives respond. */
   uploadMetadata(): AsyncIterable<StoredVersion["metaSys"]> {
     return this.uploads.metadata();
   }

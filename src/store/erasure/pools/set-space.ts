@@ -77,7 +77,10 @@ export class StoreSpace {
     this.closedSharers = countSharers([...closed].map((set) => this.fileSystemsOf(set)));
   }
 
-  /** `sets`: all that count, also to learn about only some: the others may be on the same file systems. */
+  /**
+   * Measures the space of the sets' drives. Pass all sets that count, even to learn about only some of them, because
+   * the others may be on the same file systems.
+   */
   static async measure(store: SetsOfStore, sets = store.activeSets): Promise<StoreSpace> {
     const measured = await Promise.all(sets.map(async (set) => [set, await spacesOf(set, WAIT_MS.report)] as const));
     const closed = sets.filter((set) => !takesData(store.stateOf(set)));

@@ -40,7 +40,10 @@ export async function dropShadowed(at: LockedKey, versionIds: readonly string[])
   return true;
 }
 
-/** Throws QuorumError if a version has no spare shards, and shadows the source from which it was copied. */
+/**
+ * Checks that the copies of moved versions are durable. Throws QuorumError if a version has no spare shards, and
+ * shadows the source from which it was copied.
+ */
 export async function requireDurableCopies(located: LocatedKey): Promise<void> {
   const shown = shownById(located);
   for (const { set, reading } of located.pools) {

@@ -24,7 +24,10 @@ export interface ShardCount {
   readonly wanted: number;
 }
 
-/** Looks at the files too, because a heal gives the metadata of a lost version to all drives. */
+/**
+ * Counts the shards that a version has, and how many it needs. Looks at the files too, because a heal gives the
+ * metadata of a lost version to all drives.
+ */
 export async function countShards(version: PlacedVersion): Promise<ShardCount> {
   const { set, reading, merged } = version;
   const positions = merged.copies.filter((position) => set.drives[position] != null);
@@ -39,7 +42,7 @@ export async function countShards(version: PlacedVersion): Promise<ShardCount> {
   return { found, needed, wanted: fastQuorumFor(set, needed, parity, countAvailable(set)) };
 }
 
-/** Throws QuorumError, and has the key healed, unless the version could be acknowledged. */
+/** Checks that a version has enough shards to be acknowledged. If not, has the key healed and throws QuorumError. */
 export async function requireSpareShards(version: PlacedVersion): Promise<void> {
   const { found, wanted } = await countShards(version);
   if (found >= wanted) return;

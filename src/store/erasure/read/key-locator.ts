@@ -24,10 +24,12 @@ export class KeyLocator {
   /** Allocated at the first use, which a store with one pool never makes. */
   private cache: Uint32Array | null = null;
 
-  /** `markEra` returns the era from which on marks count; null = none does now. */
+  /**
+   * Creates a locator with an empty cache. `markEra` returns the era from which on marks count; null = none does now.
+   */
   constructor(private readonly markEra: () => number | null) {}
 
-  /** As `quickRead`, in the likely pool. Null unless the version has the mark. */
+  /** Tries `quickRead` in the pool that probably has the key. Returns null unless the version has the mark. */
   quickRead(
     sets: readonly ErasureSet[],
     key: ObjectPath,
@@ -59,13 +61,20 @@ export class KeyLocator {
     return quick !== null && era !== null && eraIn(quick.version.metaSys) >= era ? quick : null;
   }
 
-  /** For a reader: the result held at one instant. It has only the marked pool, if there is one. */
+  /**
+   * Reads the state that a key had at one instant, as a reader needs it. The result has only the marked pool, if there
+   * is one. Throws QuorumError if too few drives respond, a write is in doubt, or the key changes faster than it can be
+   * read.
+   */
   async locate(sets: readonly ErasureSet[], key: ObjectPath): Promise<LocatedKey> {
     const first = await this.read(sets, key, false);
     return first.pools.length === 1 ? first : await readUntilStable(sets, key, first);
   }
 
-  /** As `readPools`, but the result has only the marked pool, if there is one. The others may then be offline. */
+  /**
+   * Reads a key like `readPools`, but returns only the marked pool if there is one. The others may then be offline.
+   * Throws QuorumError if a pool that is needed cannot be read.
+   */
   async read(sets: readonly ErasureSet[], key: ObjectPath, all: boolean): Promise<LocatedKey> {
     const era = this.markEra();
     if (era === null) return await readPools(sets, key, all);
@@ -94,6 +103,7 @@ export class KeyLocator {
 
   /**
    * The set with the key's newest version, as far as that is cheap to determine; undefined = the key seems to be new.
+   * Throws like `read`.
    */
   async homeOf(sets: readonly ErasureSet[], key: ObjectPath): Promise<ErasureSet | undefined> {
     const cached = this.cached(sets, key);
@@ -188,7 +198,10 @@ function placeInCache(key: ObjectPath): { readonly slot: number; readonly tag: n
   return { slot: Bun.hash.xxHash32(name) % CACHE_SLOTS, tag: Bun.hash.xxHash32(name, 1) & ~UNMARKED };
 }
 
-/** The cache may name an offline pool that the key has left, so that failure is not final. */
+/**
+ * Turns the error of an unreachable pool into null, and rethrows any other error. The cache may name an offline pool
+ * that the key has left, so that failure is not final.
+ */
 function nullIfUnreachable(error: unknown): null {
   if (!(error instanceof QuorumError) || error instanceof InDoubt || error instanceof UnstableKey) throw error;
   return null;

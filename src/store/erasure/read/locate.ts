@@ -57,14 +57,18 @@ export function locateKey(sets: readonly ErasureSet[], key: ObjectPath): Promise
 
 /**
  * Reads each pool once, so the results may be from different instants. That suffices for a writer, whose fences confirm
- * them. `all`: every drive is queried.
+ * them. `all`: every drive is queried. Throws QuorumError if too few drives respond, a write is in doubt, or the key
+ * changes faster than it can be read.
  */
 export async function readPools(sets: readonly ErasureSet[], key: ObjectPath, all: boolean): Promise<LocatedKey> {
   if (sets.length === 1) return combine(sets, [await readKey(sets[0] as ErasureSet, key, all)]);
   return combine(sets, await Promise.all(sets.map((set) => readKey(set, key, all))));
 }
 
-/** One reading could see a shadowed copy before a DELETE and the shown copy's pool after it, and serve old content. */
+/**
+ * Rereads all pools until two consecutive readings agree, and throws UnstableKey if they never do. One reading could
+ * see a shadowed copy before a DELETE and the shown copy's pool after it, and serve old content.
+ */
 export async function readUntilStable(
   sets: readonly ErasureSet[],
   key: ObjectPath,
@@ -174,7 +178,10 @@ function hiddenIds({ merged, metas }: KeyReading): ReadonlySet<string> {
   return hidden ?? NO_IDS;
 }
 
-/** Of two copies of one version id, the later write is shown, then the later change of metadata. */
+/**
+ * Whether `one` is shown instead of `other`. Of two copies of one version id, the later write is shown, then the later
+ * change of metadata.
+ */
 function outranks(one: PlacedVersion, other: PlacedVersion): boolean {
   const time = one.merged.header.writeStamp;
   const otherTime = other.merged.header.writeStamp;
@@ -222,7 +229,7 @@ export interface SetsOfKeys {
 
 /**
  * The path at which a key is or will be stored. The result is a promise only for the few keys that MinIO may have
- * stored elsewhere.
+ * stored elsewhere. That promise rejects with QuorumError if too few drives respond to tell.
  */
 export function placeOf(sets: SetsOfKeys, bucket: string, key: string): ObjectPath | Promise<ObjectPath> {
   const former = formerPath(key);
@@ -241,8 +248,9 @@ async function formerOr(sets: SetsOfKeys, former: ObjectPath, place: ObjectPath)
 }
 
 /**
- * Half of a set can read a key, and cannot prove that `former` is empty. They need not: the key was written to `place`
- * when that was proved, and only MinIO can have written `former` since. Such a write reaches more than half of a set.
+ * Whether the key exists at `place`, while a read quorum of each set has nothing at `former`. Half of a set can read a
+ * key, and cannot prove that `former` is empty. They need not: the key was written to `place` when that was proved, and
+ * only MinIO can have written `former` since. Such a write reaches more than half of a set.
  */
 async function isOnlyAt(sets: SetsOfKeys, place: ObjectPath, former: ObjectPath): Promise<boolean> {
   for (const set of sets.setsOf(former)) {
@@ -274,7 +282,10 @@ export function versionIn(located: LocatedKey | null, versionId: string | undefi
   return found === undefined ? null : storedIn(located, found);
 }
 
-/** Like `versionIn` for one id, but also finds a tombstone. */
+/**
+ * Like `versionIn` for one id, but also finds a tombstone. Throws UndecidedVersion if a later write of the id may be
+ * committed.
+ */
 export function entryIn(located: LocatedKey | null, versionId: string): StoredVersion | null {
   const purged = located?.purged.find(({ merged }) => merged.header.versionId === versionId);
   if (located === null || purged === undefined) return versionIn(located, versionId);
@@ -304,7 +315,7 @@ export function storedIn(located: LocatedKey, { reading, merged, isLatest }: Fou
   return storedVersion(reading, merged, { isLatest, versionCount: located.versions.length });
 }
 
-/** Decodes a merged version from the xl.meta of one of its holders. */
+/** Decodes a merged version from the xl.meta of one of its holders. Throws FormatError if the version is malformed. */
 export function storedVersion(reading: KeyReading, merged: MergedVersion, place: VersionRank): StoredVersion {
   return asStored(merged.header, decodedOn(reading, merged, merged.holders[0] as number), place);
 }
@@ -331,13 +342,19 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionRank)
   };
 }
 
-/** False if all drives responded and too few of them have the version. */
+/**
+ * Whether an undecided version may turn out to be readable. False if all drives responded and too few of them have the
+ * version.
+ */
 function mayBeReadable({ set, reading }: PoolReading, header: XlHeader): boolean {
   const copies = reading.metas.filter((meta) => meta?.find(header.versionId)?.header.writeStamp === header.writeStamp);
   return reading.states.includes(undefined) || copies.length >= versionReadQuorum(header, set.size, set.dataShards);
 }
 
-/** Summaries of the versions of a key for a listing, newest first. */
+/**
+ * Summaries of the versions of a key for a listing, newest first. Throws UndecidedVersion if drives that did not
+ * respond may have a version that belongs in the listing.
+ */
 export function listedVersions(located: LocatedKey, allVersions: boolean): readonly VersionSummary[] {
   // Throws if an undecided version may yet be readable: a client treats whatever a listing omits as deleted.
   for (const pool of located.pools) {

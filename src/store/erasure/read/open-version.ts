@@ -36,7 +36,7 @@ export const NO_DATA: OpenedData = { inline: null, files: null, stream: () => Pr
 
 /**
  * Opens the data of one version. Null: the version is gone. The result is a promise only if more drives must be
- * queried.
+ * queried. That promise rejects with QuorumError if too few drives respond or have a shard.
  */
 export function openData(
   set: ErasureSet,

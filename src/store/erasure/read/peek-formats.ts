@@ -13,7 +13,9 @@ export interface PoolAssessment {
   readonly notes: readonly string[];
 }
 
-/** `drives`: absolute paths in the order of the endpoints. */
+/**
+ * Assesses a pool by its drives' formats, without writing. `drives` are absolute paths in the order of the endpoints.
+ */
 export function peekFormats(files: ReadOnlyFiles, drives: readonly string[], setSize: number): PoolAssessment {
   const readings = drives.map((drive) => readingAt(files, drive));
   const verdict = classifyFormats(readings, setSize);

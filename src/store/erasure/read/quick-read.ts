@@ -116,7 +116,10 @@ async function readPinned(query: Query, fileBytes: number): Promise<QuickVersion
   }
 }
 
-/** `fileBytes`: the size that each xl.meta must have; 0 = any. Without a `pin`, content in files is declined. */
+/**
+ * Does a quick read on a set that has drives in other processes. `fileBytes`: the size that each xl.meta must have; 0 =
+ * any. Without a `pin`, content in files is declined.
+ */
 async function readWithPeers(query: Query, fileBytes: number, pin: ReadPin | null): Promise<QuickVersion | null> {
   const { set, key, order } = query;
   const groups = groupByNode(set.drives, order);

@@ -53,7 +53,10 @@ export function isCorruptMetaError(error: unknown): boolean {
   return error instanceof QuorumError && error.detail.isDamaged === true;
 }
 
-/** Returns true if something changed, so that the delete may be tried again. */
+/**
+ * Heals or removes the damaged xl.meta files that block the delete of a key. Returns true if something changed, so that
+ * the delete may be tried again. Throws QuorumError if too few drives respond, and DriveError if a drive fails.
+ */
 export async function clearDamage(
   sets: readonly ErasureSet[],
   key: ObjectPath,
@@ -94,7 +97,7 @@ async function removeRemnants(
 
 /**
  * True if the key has remains, but no pool can read any of them. Always false for sherd's own documents: a corrupt one
- * may hold a restriction and must not pass for deleted.
+ * may hold a restriction and must not pass for deleted. Throws QuorumError if too few drives respond.
  */
 export async function isUnrecoverable(sets: readonly ErasureSet[], key: ObjectPath): Promise<boolean> {
   if (key.bucket === SYSTEM_BUCKET && !isUploadKey(key)) return false;

@@ -5,8 +5,8 @@ import type { LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 
 /**
- * For a key of which too few drives have a readable xl.meta. That is final if all drives respond and no write is in
- * doubt. Null: the key may become readable. Empty: no drive has the key.
+ * Decides whether a key is lost when too few drives have a readable xl.meta. The loss is final if all drives respond
+ * and no write is in doubt. Returns null if the key may become readable, and an empty list if no drive has the key.
  */
 export async function lostWithoutVerdict(set: ErasureSet, key: ObjectPath): Promise<readonly LostVersion[] | null> {
   const states = (await set.each((drive) => drive.read(key))).flatMap((read) => (read.ok ? [read.value] : []));

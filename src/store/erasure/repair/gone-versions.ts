@@ -52,8 +52,9 @@ export function goneVersions(
 }
 
 /**
- * The second proof. One of these drives had whatever was acknowledged before, because any two quorums share a drive.
- * Stamps are remembered for a limited time; after that this proves nothing.
+ * Returns the second proof: a majority of drives have had nothing of the key since a newer operation. One of these
+ * drives had whatever was acknowledged before, because any two quorums share a drive. Stamps are remembered for a
+ * limited time; after that this proves nothing.
  */
 function keyIsGone(reading: KeyReading, position: number, ownStamp: Stamp): Proof {
   const latest = (header: XlHeader): Stamp => (header.writeStamp > ownStamp ? header.writeStamp : ownStamp);
@@ -66,8 +67,8 @@ function keyIsGone(reading: KeyReading, position: number, ownStamp: Stamp): Proo
 }
 
 /**
- * The third proof. It needs N - floor(N/2) drives with an intact log, and no drive in doubt. A drive whose xl.meta
- * cannot be read does not count.
+ * Returns the third proof: the intact drives do not show the version. It needs N - floor(N/2) drives with an intact
+ * log, and no drive in doubt. A drive whose xl.meta cannot be read does not count.
  */
 function othersShowNone({ states, metas }: KeyReading, rebuilding: ReadonlySet<number>): Proof {
   if (states.some((state) => state !== undefined && isInDoubt(state))) return NO_PROOF;

@@ -16,7 +16,10 @@ import { agreedParts, heldOf, restorePart, type UploadLocation } from "./upload-
 /** Used in a hint in place of the removed version id: the drive missed the end of the upload. */
 export const UPLOAD_ENDED = "upload";
 
-/** `healMeta` heals the upload's xl.meta like any key. Throws QuorumError if too few drives respond or have a part. */
+/**
+ * Heals an open upload and its parts, or removes the leftovers of an upload that has ended. `healMeta` heals the
+ * upload's xl.meta like any key. Throws QuorumError if too few drives respond or have a part.
+ */
 export async function healUpload(
   set: ErasureSet,
   key: ObjectPath,
@@ -47,7 +50,7 @@ async function removeFrom(set: ErasureSet, key: ObjectPath, positions: readonly 
   return { healed, lacking: [], isUndecided: false, silent, bytes: 0 };
 }
 
-/** Null: there is no such upload. */
+/** Returns the location and coding of the upload in a reading, or null if there is no such upload. */
 function placeIn(set: ErasureSet, { key, merged, metas }: KeyReading): UploadLocation | null {
   const [version] = merged.versions;
   if (version === undefined) return null;
@@ -59,7 +62,7 @@ function placeIn(set: ErasureSet, { key, merged, metas }: KeyReading): UploadLoc
   return { set, path: key.path, dataDir, k, parity, dist };
 }
 
-/** Adds to `meta`, the outcome for the upload's xl.meta. */
+/** Heals the parts of an upload, and adds the result to `meta`, the outcome for the upload's xl.meta. */
 async function healParts(place: UploadLocation, meta: HealOutcome): Promise<HealOutcome> {
   const { set, path, dataDir } = place;
   const read = await set.each((drive) => drive.readParts(path, dataDir));

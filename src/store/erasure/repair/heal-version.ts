@@ -54,7 +54,10 @@ export interface HealOptions {
   readonly isRebuild?: boolean;
 }
 
-/** Heals an object, a system document, or an open upload with its parts. */
+/**
+ * Heals an object, a system document, or an open upload with its parts. Throws QuorumError if too few drives respond or
+ * a write in doubt cannot be resolved yet, and DriveError if a drive fails while it is being healed.
+ */
 export function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealOptions): Promise<HealOutcome> {
   const healMeta = (): Promise<HealOutcome> => healVersions(set, key, locks, how);
   return isUploadKey(key) ? healUpload(set, key, healMeta) : healMeta();
@@ -75,7 +78,10 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
   return { ...next, healed: [...new Set([...outcome.healed, ...next.healed])].sort((a, b) => a - b) };
 }
 
-/** The fence of another node's writer or resolver may overtake the heal's. That is no failure, so it is retried. */
+/**
+ * Resolves a write in doubt before its key is healed. The fence of another node's writer or resolver may overtake the
+ * heal's. That is no failure, so it is retried.
+ */
 async function resolveFirst(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealOptions): Promise<void> {
   using _ = await locks.acquire(nameOf(key));
   if ((await resolveDoubt(set, key, how)) !== "waiting") return;
@@ -87,7 +93,10 @@ async function resolveFirst(set: ErasureSet, key: ObjectPath, locks: Locks, how:
   throw new QuorumError("ReadQuorum", `a write of ${nameOf(key)} is in doubt and cannot be resolved yet`);
 }
 
-/** A drive that was cleared of a deleted key can complete the proof for the leftover on another (gone-versions.ts). */
+/**
+ * Whether another round of the heal may remove more leftovers. A drive that was cleared of a deleted key can complete
+ * the proof for the leftover on another (gone-versions.ts).
+ */
 function mayProveMoreGone({ reading: { merged }, healed }: Heal): boolean {
   return merged.versions.length === 0 && healed.length > 0 && merged.differing.some((i) => !healed.includes(i));
 }
@@ -138,7 +147,10 @@ async function healRead(heal: Heal, how: HealOptions): Promise<HealOutcome> {
   return heal.lost.size === 0 ? outcome : { ...outcome, lost: await stillLost(heal) };
 }
 
-/** The shards of a version are missing too if another node has replaced or removed it during the heal. */
+/**
+ * Rereads the key, and returns the lost versions that still exist. The shards of a version are missing too if another
+ * node has replaced or removed it during the heal.
+ */
 async function stillLost({ set, reading, lost }: Heal): Promise<readonly LostVersion[]> {
   const { merged } = await readKeyUnreported(set, reading.key);
   const existing = new Set(merged.versions.map(({ header }) => versionName(header)));
@@ -171,12 +183,15 @@ interface Target {
   readonly gone: readonly string[];
 }
 
-/** False if the drive lacks nothing but shards that are lost. */
+/** Whether a heal can do anything for a drive. False if the drive lacks nothing but shards that are lost. */
 function canImprove({ lost }: Heal, { position, lacking, gone }: Target): boolean {
   return gone.length > 0 || lacking.some((version) => !lost.has(version) || !version.holders.includes(position));
 }
 
-/** A deep check reads every shard, so it goes one drive at a time to respect its throttle. */
+/**
+ * Finds the drives that need a repair. A deep check reads every shard, so it goes one drive at a time to respect its
+ * throttle.
+ */
 async function targetsOf(set: ErasureSet, reading: KeyReading, how: HealOptions): Promise<readonly Target[]> {
   const found: (Target | null)[] = [];
   if (how.deep) for (const i of set.drives.keys()) found.push(await targetAt(set, reading, i, how));
@@ -233,8 +248,9 @@ async function lacksOnlyMetadata(
 }
 
 /**
- * Drives that have no data of what they lack, or all of it, are healed together, so that the others are read once for a
- * whole node. A drive with a damaged copy is healed alone and first: its good blocks may be needed for the rest.
+ * Splits the drives into the groups that are healed together. Drives that have no data of what they lack, or all of it,
+ * are healed together, so that the others are read once for a whole node. A drive with a damaged copy is healed alone
+ * and first: its good blocks may be needed for the rest.
  */
 function groupsOf(targets: readonly Target[]): (readonly Target[])[] {
   const hasCopy = ({ lacking, withData, position }: Target): boolean =>
@@ -396,7 +412,7 @@ interface Staging extends Target {
   bytes: number;
 }
 
-/** Stages and commits. If the key has changed or its lock is lost, nothing is committed. */
+/** Stages and commits what these drives lack. If the key has changed or its lock is lost, nothing is committed. */
 async function healDrives(heal: Heal, targets: readonly Target[]): Promise<"done" | "changed"> {
   const { set, reading } = heal;
   const { key } = reading;
@@ -457,7 +473,7 @@ function withTimeLimit(set: ErasureSet, lease: Lease): Disposable {
   };
 }
 
-/** For each version, the drives that lack it. */
+/** Groups the drives by the versions that they lack. */
 function byVersion(stagings: readonly Staging[]): ReadonlyMap<MergedVersion, readonly Staging[]> {
   const found = new Map<MergedVersion, readonly Staging[]>();
   for (const staging of stagings) {
@@ -480,8 +496,9 @@ function stageMetadata({ reading }: Heal, version: MergedVersion, to: Staging): 
 }
 
 /**
- * A lost version must neither stop the heal of the key's other versions, nor turn into an absent one when more of its
- * drives are replaced. So the drives get its metadata without shards.
+ * Stages a version for the drives that lack it, or records it as lost if too few shards are left. A lost version must
+ * neither stop the heal of the key's other versions, nor turn into an absent one when more of its drives are replaced.
+ * So the drives get its metadata without shards.
  */
 async function stageOrMarkLost(heal: Heal, version: MergedVersion, to: readonly Staging[]): Promise<void> {
   try {
@@ -585,8 +602,9 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
 }
 
 /**
- * The stamp alone would not do. The reading disregards a put that the drive has in doubt, and the heal stages the state
- * before it. Then the put is rolled forward and settled. The stamp is still the put's, and the heal would erase it.
+ * Whether a drive still has the stamp and the versions that the heal has read. The stamp alone would not do. The
+ * reading disregards a put that the drive has in doubt, and the heal stages the state before it. Then the put is rolled
+ * forward and settled. The stamp is still the put's, and the heal would erase it.
  */
 function isAsRead({ metas }: KeyReading, { position, stamp }: Target, now: KeyState): boolean {
   const found = readMeta(now.meta);

@@ -98,7 +98,7 @@ export class HintQueue {
     return this.entries.keys();
   }
 
-  /** Oldest first. */
+  /** Returns all hints, oldest first. */
   all(): readonly Hint[] {
     return [...this.entries.values()].map(hintOf);
   }
@@ -202,7 +202,7 @@ export class HintQueue {
     this.isCompared = true;
   }
 
-  /** Called when the comparison has found all that the drive missed before it began. */
+  /** Records that the comparison has found all that the drive missed before the comparison began. */
   comparisonEnds(): void {
     if (this.isCompared) this.isIncomplete = false;
     this.isCompared = false;

@@ -93,7 +93,7 @@ export class HintStore implements HintSink {
     this.offlineMs = set.drives.map(() => 0);
   }
 
-  /** Each node has its own directory of notes. A single node is number 0. */
+  /** The directory of this node's notes, which is named by the node's number. A single node is number 0. */
   private get folder(): string {
     return folderOf(this.set.resources.stamps.node);
   }
@@ -170,7 +170,7 @@ export class HintStore implements HintSink {
     return this.queues.some((queue) => queue.has(nameOf(key)));
   }
 
-  /** Oldest first. */
+  /** Returns the hints for the drive at a position, oldest first. */
   hintsFor(position: number): readonly Hint[] {
     return this.queues[position]?.all() ?? [];
   }
@@ -198,7 +198,9 @@ export class HintStore implements HintSink {
     this.compares = new Set(this.unsure);
   }
 
-  /** Called after a comparison of the drives at these positions. A drive that was absent is compared when it joins. */
+  /**
+   * Records that the drives at these positions have been compared. A drive that was absent is compared when it joins.
+   */
   compared(positions: readonly number[]): void {
     for (const [position, queue] of this.queues.entries()) {
       if (positions.includes(position) && this.compares.has(position)) this.unsure.delete(position);
@@ -305,7 +307,7 @@ export class HintStore implements HintSink {
     await this.writeOnKnown(`${this.folder}/seen`, text);
   }
 
-  /** Spares the drives that `meet` has yet to read. */
+  /** Writes a note to all drives, except the drives that `meet` has yet to read. */
   private writeOnKnown(name: string, text: Uint8Array): Promise<readonly DriveOutcome<void>[]> {
     return this.set.each(async (drive, position) =>
       this.firstRuns?.[position] === null
@@ -316,7 +318,7 @@ export class HintStore implements HintSink {
 
   // ---- drives that join later
 
-  /** After a start with at most half of the set: reads the drives that have come online since. Call it regularly. */
+  /** Reads the drives that have come online since a start with at most half of the set. Call it regularly. */
   meetLateDrives(): Promise<void> {
     this.meeting ??= this.meetOnlineDrives().finally(() => {
       this.meeting = null;
@@ -354,9 +356,9 @@ export class HintStore implements HintSink {
   }
 
   /**
-   * Called before a drive that joins later serves requests. Until `joined`, even across a crash, it does not vote on
-   * any key. `isReplaced`: the drive was empty, and is rebuilt regardless of its hints.
-   * False: it must stay out, because the other drives may be old copies.
+   * Admits a drive that joins after the start, before it serves requests. Until `joined`, even across a crash, it does
+   * not vote on any key. `isReplaced`: the drive was empty, and is rebuilt regardless of its hints. False: it must stay
+   * out, because the other drives may be old copies.
    */
   async joins(position: number, drive: Drive, isReplaced: boolean): Promise<boolean> {
     const isUnread = this.firstRuns?.[position] === null;
@@ -394,7 +396,7 @@ export class HintStore implements HintSink {
     this.advance();
   }
 
-  /** Called once the drive serves requests. From now on it gets hints like any other drive. */
+  /** Completes `joins`, once the drive serves requests. From now on it gets hints like any other drive. */
   async joined(position: number): Promise<void> {
     await this.flush(); // persists the hints so far
     this.joining.delete(position);
@@ -471,7 +473,10 @@ export class HintStore implements HintSink {
     await Promise.all(removals);
   }
 
-  /** False: a note is unreadable or corrupt, or says that the hints are incomplete. */
+  /**
+   * Adopts the hints for one position from a folder of notes. Returns false if a note is unreadable or corrupt, or says
+   * that the hints are incomplete.
+   */
   private async adoptNotes(drive: Drive, folder: string, position: number): Promise<boolean> {
     const names = await drive.maintenance.noteNames(`${folder}/${position}`);
     let isAll = !isDiskError(names);
@@ -482,7 +487,10 @@ export class HintStore implements HintSink {
     return isAll;
   }
 
-  /** `listings`: by drive, the names in this node's folder. They spare a call for each pair of drives. */
+  /**
+   * Loads the stored hints for one position from all drives. `listings`: by drive, the names in this node's folder.
+   * They spare a call for each pair of drives.
+   */
   private async load(position: number, queue: HintQueue, listings: readonly DriveOutcome<Names>[]): Promise<void> {
     for (const [holder, drive] of this.set.drives.entries()) {
       const listing = listings[holder];
@@ -647,7 +655,10 @@ function runOf(note: string): number {
   return Number.isNaN(run) ? 0 : run;
 }
 
-/** Hints have enough copies for offline drives. But an errno such as EMFILE may hit all of their holders at once. */
+/**
+ * Whether a call has failed with an errno, as opposed to an offline drive. Hints have enough copies for offline drives.
+ * But an errno such as EMFILE may hit all of their holders at once.
+ */
 function isDiskError(outcome: DriveOutcome<unknown>): boolean {
   return !outcome.ok && outcome.error.detail["errno"] !== undefined;
 }

@@ -34,7 +34,7 @@ interface Found {
   readonly how: HealOptions;
 }
 
-/** `versionId`: "" = the newest versions. */
+/** Reports the state of a key on each drive of its sets. An empty `versionId` selects the newest versions. */
 export async function reportKey(
   pools: SetsOfKeys,
   { bucket, key, versionId }: { readonly bucket: string; readonly key: string; readonly versionId: string },

@@ -76,7 +76,10 @@ async function isOldData(
   return found.value.onlyParts && found.value.changedNs < how.untouchedSinceNs;
 }
 
-/** Removes the uploads in a folder that began, and got their last part, before the limit. Returns how many. */
+/**
+ * Removes the uploads in a folder that began, and got their last part, before the limit. Returns how many. Throws
+ * QuorumError if no complete drive lists the folder.
+ */
 export async function removeStaleUploads(
   set: ErasureSet,
   folder: string,

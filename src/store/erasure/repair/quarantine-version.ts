@@ -111,7 +111,8 @@ export async function replaceOn(
 
 /**
  * Restores a version on every drive that has a part of it in quarantine, and returns the number of drives. A drive that
- * has the version again keeps its own.
+ * has the version again keeps its own. Throws QuorumError if a write of the key is in doubt, and DriveError if a drive
+ * fails.
  */
 export async function restoreQuarantined(set: ErasureSet, id: string, locks: Locks): Promise<number> {
   let restored = 0;
@@ -121,7 +122,10 @@ export async function restoreQuarantined(set: ErasureSet, id: string, locks: Loc
   return restored;
 }
 
-/** Permanently removes a version from quarantine, and returns the number of drives. */
+/**
+ * Permanently removes a version from quarantine, and returns the number of drives. Throws DriveError if a drive cannot
+ * remove its part.
+ */
 export async function dropQuarantined(set: ErasureSet, id: string): Promise<number> {
   if (!ID.test(id)) return 0;
   const folders = await set.each((drive) => drive.readDirectory(QUARANTINE.bucket, `${QUARANTINE.path}/${id}`));

@@ -54,7 +54,10 @@ export interface AgreedParts {
   readonly isCertain: boolean;
 }
 
-/** `responses`: what each responding drive has. */
+/**
+ * Returns the newest attempt of each part on which enough drives agree, and whether that result is certain. `responses`
+ * has the parts of each responding drive.
+ */
 export function agreedParts(place: UploadLocation, responses: readonly DriveParts[]): AgreedParts {
   const unresponsive = place.set.size - responses.length;
   const hasTooFew = unresponsive > place.set.size - place.k || mayOutliveRebuild(place, place.parity, unresponsive);
@@ -87,7 +90,10 @@ function tallyParts(responses: readonly DriveParts[]): Iterable<Tally> {
   return tallies.values();
 }
 
-/** Every field counts: MinIO's records have no checksum, and a wrong size or checksum would go into the object. */
+/**
+ * Counts a drive's record of a part as a vote for that exact record. Every field counts: MinIO's records have no
+ * checksum, and a wrong size or checksum would go into the object.
+ */
 function addVote({ votes }: Tally, part: UploadPart, response: number): void {
   const { etag, modTimeNs, sizeBytes, actualBytes, parity, checksums } = part;
   const content = `${etag} ${modTimeNs} ${sizeBytes} ${actualBytes} ${parity} ${[...checksums].join()}`;
@@ -237,8 +243,9 @@ export async function restorePart(
 }
 
 /**
- * A client may upload the part again during the rebuild. Shards of two attempts pass their own hashes but would decode
- * to garbage, so the result counts only if the same attempt is still current on every source.
+ * Checks that the parts are unchanged on the drives that they were read from, and throws QuorumError otherwise. A
+ * client may upload the part again during the rebuild. Shards of two attempts pass their own hashes but would decode to
+ * garbage, so the result counts only if the same attempt is still current on every source.
  */
 export async function verifyUnchanged(
   place: UploadLocation,

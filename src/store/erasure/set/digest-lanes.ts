@@ -49,7 +49,7 @@ export class DigestLane implements Disposable {
 export class DigestLanes {
   private readonly groups: LaneGroup[];
 
-  /** `cores`: how many threads of this process compute at once. */
+  /** Creates the lane groups. `cores` is the number of threads of this process that compute at once. */
   constructor(
     private readonly jobs: Disk,
     private readonly clock: Clock,
@@ -58,7 +58,10 @@ export class DigestLanes {
     this.groups = Array.from({ length: this.spreadGroups }, () => new LaneGroup(jobs, clock));
   }
 
-  /** The other half of the cores is left for receiving, encoding and writing the same bodies. */
+  /**
+   * The number of groups over which SHA-256 bodies are spread: half of the cores. The other half of the cores is left
+   * for receiving, encoding and writing the same bodies.
+   */
   private get spreadGroups(): number {
     return Math.ceil(this.cores / 2);
   }
@@ -69,8 +72,9 @@ export class DigestLanes {
   }
 
   /**
-   * SHA-256 limits the rate of an upload, so such bodies are spread over the cores before they share a thread. Other
-   * bodies join the first group that has room, which costs the least CPU time.
+   * Chooses the group that hashes a body, and adds a group if all are full. SHA-256 limits the rate of an upload, so
+   * such bodies are spread over the cores before they share a thread. Other bodies join the first group that has room,
+   * which costs the least CPU time.
    */
   private groupFor(digest: Digest): LaneGroup {
     if (hasSha256(digest)) {
@@ -92,7 +96,10 @@ function hasSha256({ flags }: Digest): boolean {
   return (flags & DIGEST.sha256) !== 0;
 }
 
-/** SHA-256 takes longer than MD5, so fewer such bodies share a thread. */
+/**
+ * Returns how much of a group's capacity a body takes. SHA-256 takes longer than MD5, so fewer such bodies share a
+ * thread.
+ */
 function weightOf(digest: Digest): number {
   return hasSha256(digest) ? 2 : 1;
 }

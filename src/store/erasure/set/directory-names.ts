@@ -54,8 +54,8 @@ function merged(pages: readonly NamePage[], after: string): FolderPage {
 }
 
 /**
- * For repairs: queries and waits for every drive. Throws QuorumError if no complete drive responds: what a drive under
- * rebuild lacks proves nothing.
+ * Lists a directory in pages for a repair, and waits for every drive. Throws QuorumError if no complete drive responds:
+ * what a drive under rebuild lacks proves nothing.
  */
 export function pagesOnAll(set: ErasureSet, folder: ObjectPath, after = ""): AsyncGenerator<FolderPage> {
   const ask: Ask = async (call) => {
@@ -72,13 +72,19 @@ export function pagesOnAll(set: ErasureSet, folder: ObjectPath, after = ""): Asy
   return mergedPages(folder, ask, { after });
 }
 
-/** For listings: queries enough drives of each set to see every committed key. Throws QuorumError if fewer respond. */
+/**
+ * Lists a directory in pages, from enough drives of each set to see every committed key. Throws QuorumError if fewer
+ * respond.
+ */
 export function pagesOnQuorum(sets: readonly ErasureSet[], folder: ObjectPath, after = ""): AsyncGenerator<FolderPage> {
   const limit = Math.max(PAGE_NAMES_MIN, Math.ceil(PAGE_NAMES / sets.length));
   return mergedPages(folder, askQuorums(sets, folder), { after, limit });
 }
 
-/** Like `pagesOnQuorum`, for a directory that has one page. Null: it is large, and has not been read. */
+/**
+ * Like `pagesOnQuorum`, for a directory that has one page. Null: it is large, and has not been read. Throws QuorumError
+ * if too few drives respond.
+ */
 export async function smallFolderOnQuorum(
   sets: readonly ErasureSet[],
   folder: ObjectPath,
@@ -102,17 +108,17 @@ function askQuorums(sets: readonly ErasureSet[], folder: ObjectPath): Ask {
   return async (call) => (await Promise.all(sets.map((set) => askSet(set, call)))).flat();
 }
 
-/** The names of `pagesOnAll`. */
+/** The names of `pagesOnAll`. Throws QuorumError if no complete drive responds. */
 export function namesOnAll(set: ErasureSet, bucket: string, path: string): AsyncGenerator<string> {
   return namesOf(pagesOnAll(set, { bucket, path }));
 }
 
-/** The names of `pagesOnQuorum`. */
+/** The names of `pagesOnQuorum`. Throws QuorumError if too few drives respond. */
 export function namesOnQuorum(set: ErasureSet, bucket: string, path: string): AsyncGenerator<string> {
   return namesOf(pagesOnQuorum([set], { bucket, path }));
 }
 
-/** For best-effort searches: the names on the drives that respond in time, however few. */
+/** Yields a directory's names on the drives that respond in time, however few. Use it for best-effort searches. */
 export function namesInTime(set: ErasureSet, bucket: string, path: string): AsyncGenerator<string> {
   const ask: Ask = async (call) => {
     const pages: NamePage[] = [];

@@ -31,9 +31,9 @@ export class DriveTimeouts {
   private loadMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * For a set of `size` drives, of which `parity` may be missing. A call is abandoned between `limitMs` and 1.25 *
-   * `limitMs`. `isUnresponsive`: whether the node of the drive at a position is missing heartbeats, or reports in them
-   * that the drive is stalled; null = all drives are local.
+   * Creates the timeout for a set of `size` drives, of which `parity` may be missing. A call is abandoned between
+   * `limitMs` and 1.25 * `limitMs`. `isUnresponsive`: whether the node of the drive at a position is missing
+   * heartbeats, or reports in them that the drive is stalled; null = all drives are local.
    */
   constructor(
     size: number,
@@ -54,7 +54,10 @@ export class DriveTimeouts {
     return (this.givenUp[position] as number) > 0 || this.isCutOff(position);
   }
 
-  /** If more nodes are missing heartbeats than the parity can replace, the cause is this machine's load or network. */
+  /**
+   * Whether a drive is unresponsive and the set can do without all such drives. If more nodes are missing heartbeats
+   * than the parity can replace, the cause is this machine's load or network.
+   */
   private isCutOff(position: number): boolean {
     if (this.isUnresponsive?.(position) !== true) return false;
 
@@ -107,13 +110,13 @@ export class DriveTimeouts {
     return [...pending];
   }
 
-  /** Called by WatchedCalls when all calls have ended. */
+  /** Stops watching a group of calls. WatchedCalls calls this when all of them have ended. */
   over(calls: Watched & { readonly heartbeatPoll: Watched | null }): void {
     this.watch.end(calls);
     if (calls.heartbeatPoll !== null) this.heartbeatWatch.end(calls.heartbeatPoll);
   }
 
-  /** Called by WatchedCalls to wait for half of the limit once more. */
+  /** Gives a group of calls another half of the limit. WatchedCalls calls this. */
   again(calls: Watched): void {
     calls.ticks = 0;
     this.watch.watch(calls);
@@ -134,7 +137,10 @@ export class DriveTimeouts {
     return drives > this.parity;
   }
 
-  /** For a flow, which awaits one drive at a time and so cannot see that the others are just as slow. */
+  /**
+   * Whether slow calls have recently been attributed to load. A flow needs this, because it awaits one drive at a time
+   * and so cannot see that the others are just as slow.
+   */
   get wasLoad(): boolean {
     return this.isLoad || this.clock.elapsedMs() - this.loadMs < LOAD_MEMORY_MS;
   }

@@ -86,7 +86,10 @@ export interface Unsettled {
   isLate(position: number): boolean;
 }
 
-/** Each node starts with the nodes after its own position, so that all are queried equally often. */
+/**
+ * Returns the positions of the drives, grouped by machine and process. Each node starts with the nodes after its own
+ * position, so that all are queried equally often.
+ */
 function positionsByNode(drives: readonly (Drive | null)[]): number[] {
   const firstLocal = drives.findIndex((drive) => drive?.node === undefined);
   const own = Math.max(0, firstLocal);
@@ -107,9 +110,9 @@ function failureDomainOf(drive: Drive | null | undefined): unknown {
 
 /** The parts of a set that need the set itself, or the rest of the store. */
 export interface SetHooks {
-  /** Called at the end of the set's constructor, like `contendedOf`. */
+  /** Returns the sink for the set's hints. Called at the end of the set's constructor, like `contendedOf`. */
   hintsOf(set: ErasureSet): HintSink;
-  /** Null: there are no other nodes. */
+  /** Returns the record of the set's contended keys, or null if there are no other nodes. */
   contendedOf(set: ErasureSet): ContendedKeys | null;
   otherPoolsOf(set: ErasureSet, key: ObjectPath): readonly ErasureSet[];
 }
@@ -196,7 +199,10 @@ export class ErasureSet {
     return this.resources.clock;
   }
 
-  /** Anything that removes data by age must use this instead of `clock`. */
+  /**
+   * A clock that distrusts jumps of the system time. Anything that removes data by age must use this instead of
+   * `clock`.
+   */
   get cautiousTime(): Pick<Clock, "nowMs"> {
     return this.resources.time ?? this.resources.clock;
   }
@@ -245,7 +251,7 @@ export class ErasureSet {
     this.resources.log.debug(event, { ...where, ...fields });
   }
 
-  /** dist[i] = 1-based shard number of the drive at position i. */
+  /** Returns the 1-based shard number that the drive at each position has for a key. */
   distribution(key: ObjectPath): readonly number[] {
     return this.distributions[distributionStart(nameOf(key), this.size)] as readonly number[];
   }

@@ -33,7 +33,7 @@ export class Lateness {
   readonly givenUp: number[];
   readonly stragglers: DeadlineWatch;
 
-  /** `size`: the number of drives in the set. */
+  /** Starts to track a set of `size` drives. */
   constructor(
     size: number,
     private readonly clock: Clock,
@@ -75,7 +75,7 @@ export class Lateness {
     return this.bytes[position] as number;
   }
 
-  /** The drive has a large backlog but still responds. */
+  /** Whether the drive has a large backlog but still responds. */
   isBehind(position: number): boolean {
     return this.of(position) > BEHIND_BYTES && !this.isHanging(position);
   }

@@ -68,7 +68,10 @@ function blockFamilies({ gauge }: Families, { blocks }: SetSources): void {
   gauge("sherd_block_pool_capacity_bytes", "Limit on block buffer memory", each("capacityBytes"));
 }
 
-/** The cluster metrics include the capacity of every drive, because they may be the only ones that are scraped. */
+/**
+ * Adds the metrics of the drives. The cluster metrics include the capacity of every drive, because they may be the only
+ * ones that are scraped.
+ */
 function driveFamilies({ gauge }: Families, all: readonly DriveFacts[], kind: MetricsKind): void {
   const drives = all.filter((d) => d.isRemote !== true);
   const online = drives.filter((d) => d.online).length;

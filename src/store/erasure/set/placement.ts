@@ -16,7 +16,7 @@ const TWO_32 = 0x1_0000_0000;
 export class SetChooser {
   readonly #key: Uint8Array;
 
-  /** `deploymentId`: a UUID as text. Throws FormatError if it is not one. */
+  /** Creates the mapping from keys to the sets of one pool. Throws FormatError if `deploymentId` is not a UUID. */
   constructor(
     readonly algorithm: PlacementAlgorithm,
     deploymentId: string,
@@ -37,7 +37,7 @@ export class SetChooser {
   }
 }
 
-/** dist[i] = 1-based shard number of the drive at position i of the set; `name` is `<bucket>/<path>`. */
+/** Returns the 1-based shard number of the drive at each position of the set. `name` is `<bucket>/<path>`. */
 export function distribution(name: string | Uint8Array, driveCount: number): number[] {
   return distributionFrom(distributionStart(name, driveCount), driveCount);
 }
@@ -199,7 +199,7 @@ function available(pool: PoolSpace): number {
   return free * (pool.ownFraction ?? 1) * pool.setCount;
 }
 
-/** False if too few drives have reported their space to tell whether the pool has space. */
+/** Whether enough drives have reported their space to tell if the pool has room. */
 export function isMeasured(pool: PoolSpace): boolean {
   return knownDrives(pool).length >= Math.max(1, Math.floor(pool.drives.length / 2));
 }

@@ -32,7 +32,7 @@ export function runBlocksOf(shardBytes: number): number {
   return Math.min(RUN_BLOCKS_MAX, Math.ceil(APPEND_BYTES / shardBytes));
 }
 
-/** `appendStrideOf` for slots that hold the frames of a run. */
+/** Returns the stride in bytes of slots that hold the frames of a run. See `appendStrideOf`. */
 export function runStrideOf(shardBytes: number, blocks: number): number {
   return appendStrideOf(blocks * (HASH_BYTES + shardBytes) - HASH_BYTES);
 }

@@ -60,7 +60,10 @@ export class FirstBytes implements ByteSource, Disposable {
     return bytes;
   }
 
-  /** The memory doubles up to `wanted`, so that a client that trickles causes few copies. */
+  /**
+   * Joins `bytes` and `more` in the scratch buffer. The memory doubles up to `wanted`, so that a client that trickles
+   * causes few copies.
+   */
   private join(bytes: Uint8Array, more: Uint8Array | null, wanted: number): Uint8Array {
     const length = bytes.length + (more?.length ?? 0);
     let { scratch } = this;

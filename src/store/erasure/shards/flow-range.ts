@@ -80,12 +80,15 @@ function isUsable(state: RangeReadState, shard: number): boolean {
   return !broken.has(shard) && set.drives[position]?.state !== "faulty" && !set.readTimeout.isHanging(position);
 }
 
-/** Checked before each slice. A drive that has begun to hang must not pin more memory and threads. */
+/**
+ * Whether all sources of a plan can serve another slice. A drive that has begun to hang must not pin more memory and
+ * threads.
+ */
 function isStillUsable(state: RangeReadState, plan: DownloadPlan): boolean {
   return plan.sources.every(({ shard }) => isUsable(state, shard));
 }
 
-/** For `mc admin trace`: a flow passes no drive's guard, which publishes the other calls. */
+/** Publishes a flow's spans for `mc admin trace`. A flow bypasses the drives' guards, which publish the other calls. */
 function trace({ set, layout }: RangeReadState, plan: DownloadPlan, startedMs: number): void {
   const { spans } = set.resources;
   if (spans?.wants("storage") !== true) return;
@@ -111,7 +114,7 @@ class Slices {
     private readonly sink: ByteSink,
   ) {}
 
-  /** `first` is the memory of the first slice. Returns the bytes that were sent. */
+  /** Sends the range slice by slice. `first` is the memory of the first slice. Returns the bytes that were sent. */
   async run(first: Block): Promise<number> {
     const totalBytes = this.plan.to - this.plan.from;
     let movedBytes = 0;
@@ -143,7 +146,7 @@ class Slices {
     if (unsent.length > 0) await this.sink.write(unsent);
   }
 
-  /** Null: the plan no longer holds. */
+  /** Runs the next slice, and waits for memory if necessary. Returns null if the plan no longer holds. */
   private async nextSlice(last: Slice): Promise<Slice | null> {
     const run = last.hadLoan ? null : this.tryRun(LENT_MAX.run);
     if (run !== null) return await run;
@@ -164,7 +167,10 @@ class Slices {
     return block === null ? null : this.slice(block, RUN_BLOCKS, null);
   }
 
-  /** `keptBlocks`: how many blocks the memory has room for. Never rejects. */
+  /**
+   * Runs one slice, and abandons it if a drive stalls. `keptBlocks`: how many blocks the memory has room for. Never
+   * rejects.
+   */
   private async slice(block: Block, keptBlocks: number, loan: SocketLoan | null): Promise<Slice> {
     const blocks = loan === null ? keptBlocks : Math.ceil(loan.bytesMax / this.plan.blockBytes);
     const running = this.download.slice(block.bytes, blocks, loan);
@@ -202,7 +208,7 @@ class StallWatch {
     this.cancelPoll = state.set.clock.after(POLL_MS, () => this.poll());
   }
 
-  /** Called when the slice has ended, abandoned or not. */
+  /** Stops the watch. Call it when the slice has ended, abandoned or not. */
   end(): void {
     this.cancelPoll();
     this.endStall();

@@ -23,7 +23,10 @@ export class FrameAppender {
 
   constructor(private readonly file: ShardWriter) {}
 
-  /** The caller must not touch the region until the call returns. */
+  /**
+   * Appends frames in whole pages, and keeps the remainder for the next call unless this is the last. The caller must
+   * not touch the region until the call returns.
+   */
   append({ region, lead, isLast }: Frames): Promise<DriveOutcome<void>> {
     assert(lead === this.tailBytes, "frames have headroom for the tail of those before");
     region.set(this.tail.subarray(0, lead));

@@ -172,7 +172,7 @@ class BlockRead implements Disposable {
     return { candidates, firstCount: isDirect ? direct.length : k };
   }
 
-  /** `gone` gets the positions of drives whose shard is missing or corrupt. */
+  /** Reads these shards concurrently. `gone` gets the positions of drives whose shard is missing or corrupt. */
   private async readShards(shards: readonly number[], gone: Set<number>): Promise<void> {
     const { set, layout, broken } = this.state;
     const readings = shards.map((shard) => this.readShard(shard));

@@ -89,7 +89,10 @@ export async function rebuildFiles(
   return bytes;
 }
 
-/** Rebuilds shards of one part from k good ones. Returns the bytes that each writer was given. */
+/**
+ * Rebuilds shards of one part from k good ones. Returns the bytes that each writer was given. Throws QuorumError if
+ * fewer than k shards can be read, and DriveError if a writer fails or a drive hangs.
+ */
 export async function rebuildPart(
   set: ErasureSet,
   layout: ShardLayout,
@@ -142,7 +145,10 @@ export async function rebuildPart(
   return written;
 }
 
-/** Throws the first failure. The block stays with the drives that hang: waiting for them might never end. */
+/**
+ * Ends the rebuild by throwing the first failure, if there is one. The block stays with the drives that hang: waiting
+ * for them might never end.
+ */
 function throwIfAny(failures: readonly DriveError[], block: Block): void {
   for (const { buffersFreed } of failures) if (buffersFreed !== null) block.holdUntil(buffersFreed);
   if (failures[0] !== undefined) throw failures[0];

@@ -128,7 +128,10 @@ export interface PartSource {
   open(): ByteSource & AsyncDisposable;
 }
 
-/** Stages the parts of one object in one data directory, on the drives at the positions `on`. */
+/**
+ * Stages the parts of one object in one data directory, on the drives at the positions `on`. Throws QuorumError if too
+ * few drives accept the data, and passes on the errors of a source. The staged files are then discarded.
+ */
 export async function stageParts(
   set: ErasureSet,
   coding: Pick<StageOptions, "parity" | "classParity" | "dist" | "dataDir">,
@@ -266,6 +269,7 @@ export class ShardFiles {
    */
   private readonly wanted: number;
 
+  /** Prepares shard files on the drives at the positions `on`. Throws QuorumError if too few of them are available. */
   constructor(
     private readonly set: ErasureSet,
     private readonly op: string,
@@ -320,7 +324,10 @@ export class ShardFiles {
     return this.send(memory, (drive, i) => drive.stageWhole(this.op, this.options.dataDir, this.part, slotOf(i)));
   }
 
-  /** Appends to every shard file, in the order of the calls. Earlier appends may still be in flight. */
+  /**
+   * Appends to every shard file, in the order of the calls. Earlier appends may still be in flight. Throws like
+   * `check`.
+   */
   async append(framesOf: (position: number) => Frames, memory: Block): Promise<void> {
     this.opened ??= this.open();
     await this.opened;
@@ -339,7 +346,8 @@ export class ShardFiles {
 
   /**
    * Sends a write at once, and waits for it after the writes before it. Its timeout begins only then, so a slow drive
-   * has as long for each write as if they were sent one by one. A dropped drive keeps `memory` while it uses it.
+   * has as long for each write as if they were sent one by one. A dropped drive keeps `memory` while it uses it. Throws
+   * like `check`.
    */
   async send(memory: Block | null, write: DriveWork): Promise<void> {
     // Which drives can be spared is known only while no outcome is open.
@@ -357,6 +365,7 @@ export class ShardFiles {
     }
   }
 
+  /** Syncs and closes the shard files. Throws like `check`. */
   async close(): Promise<void> {
     if (this.opened === null) return;
     await this.each(async (_, i) => {
@@ -395,7 +404,10 @@ export class ShardFiles {
     this.bufferReleases[position] = error.buffersFreed;
   }
 
-  /** Throws QuorumError if too few drives are left. */
+  /**
+   * Checks that enough drives still accept the write. Otherwise it throws QuorumError: StorageFull if a drive has run
+   * out of space, or else WriteQuorum.
+   */
   check(): void {
     if (this.alive >= this.quorum) return;
 

@@ -9,7 +9,7 @@ import { isCorruptMetaError, isUnrecoverable } from "../repair/clear-damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { pollDrives } from "../set/query-drives.ts";
 
-/** For a request that uses the upload. A creation that is in doubt is resolved first. Undefined: there is none. */
+/** Finds an upload for a request that uses it, or returns undefined. A creation that is in doubt is resolved first. */
 export async function findUpload(
   { locks, background }: UploadHost,
   set: ErasureSet,
@@ -21,9 +21,9 @@ export async function findUpload(
 }
 
 /**
- * For a listing. The uploads of all buckets share one folder, so one upload whose state cannot be determined must not
- * fail it. An upload that may exist, because a node died while it created or removed it, is listed. One whose xl.meta
- * is damaged beyond repair is not: no client can continue it, and it is removed as stale.
+ * Finds an upload for a listing. The uploads of all buckets share one folder, so one upload whose state cannot be
+ * determined must not fail it. An upload that may exist, because a node died while it created or removed it, is listed.
+ * One whose xl.meta is damaged beyond repair is not: no client can continue it, and it is removed as stale.
  */
 export async function findListedUpload(set: ErasureSet, key: ObjectPath): Promise<PlacedVersion | undefined> {
   try {

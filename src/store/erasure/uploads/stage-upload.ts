@@ -26,7 +26,10 @@ import { type Elsewhere, ensureRedundancy, StagedShards } from "../write/staged-
 
 const EMPTY = new Uint8Array(0);
 
-/** Called under the upload's lock. Throws QuorumError. */
+/**
+ * Turns the parts of an upload into staged shards for its commit. The caller holds the upload's lock. Throws
+ * QuorumError if too few drives respond or have the parts.
+ */
 export async function stageUpload(place: UploadLocation, parts: readonly UploadPart[]): Promise<StagedShards> {
   const { set, path, dataDir, dist } = place;
   const content = { classParity: place.parity, dist, parts, digests: new Digest(set.resources.codec, 0).final() };

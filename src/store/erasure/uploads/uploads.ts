@@ -98,6 +98,7 @@ export class Uploads {
     private readonly options: PoolsOptions,
   ) {}
 
+  /** Creates an upload. Throws QuorumError if too few drives can store it. */
   async create(request: Parameters<Store["createUpload"]>[0]): Promise<UploadState> {
     const object = await placeOf(this.pools, request.bucket, request.key);
     const set = await this.pools.placeNew(object);
@@ -149,6 +150,7 @@ export class Uploads {
     };
   }
 
+  /** Finds an open upload, or returns null. Throws QuorumError if a pool that may have the upload cannot be read. */
   async open(bucket: string, key: string, uploadId: string): Promise<UploadState | null> {
     const uploadDir = decodeUploadId(uploadId);
     if (uploadDir === null) return null;
@@ -171,7 +173,10 @@ export class Uploads {
     return null;
   }
 
-  /** The version that an upload has become; null = there is none. It has the upload's data directory. */
+  /**
+   * The version that an upload has become; null = there is none. It has the upload's data directory. Throws QuorumError
+   * if too few drives respond.
+   */
   async completed(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null> {
     const uploadDir = decodeUploadId(uploadId);
     if (uploadDir === null) return null;
@@ -186,7 +191,7 @@ export class Uploads {
     return null;
   }
 
-  /** See Store.listUploads. */
+  /** Yields the uploads with a prefix, as Store.listUploads describes. Throws QuorumError if too few drives respond. */
   async *list(
     bucket: string,
     prefix: string,
@@ -275,7 +280,10 @@ export class Uploads {
     }
   }
 
-  /** Null: there is no such upload, or it does not record its name. */
+  /**
+   * Reads the bucket and key of the upload at a path. Returns null if there is no such upload, or it does not record
+   * its name. Throws QuorumError if too few drives respond.
+   */
   async nameOf(set: ErasureSet, path: string): Promise<Named | null> {
     if (this.ended.peek(path)) return null;
     const found = await findListedUpload(set, systemKey(path));
@@ -288,7 +296,10 @@ export class Uploads {
     return { bucket: Buffer.from(bucket).toString(), key: Buffer.from(key).toString() };
   }
 
-  /** See Store.abortUploads. Requests that come during a scan share the next one. */
+  /**
+   * Aborts the chosen uploads of a bucket, as Store.abortUploads describes. Requests that come during a scan share the
+   * next one.
+   */
   async abortAll(bucket: string, shouldAbort: (upload: UploadState) => boolean): Promise<void> {
     const { background, activeSets } = this.pools;
     this.pendingAborts.set(bucket, [...(this.pendingAborts.get(bucket) ?? []), shouldAbort]);
@@ -320,6 +331,7 @@ export class Uploads {
     }
   }
 
+  /** Stores staged data as a part. Throws QuorumError if too few drives store the part, or the upload has ended. */
   async putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart> {
     const place = ref.handle as UploadLocation;
     const shards = staged as StagedShards;
@@ -368,7 +380,10 @@ export class Uploads {
     return (await this.readParts(ref, only)).parts;
   }
 
-  /** `isPlain`: no drive reports more parts than the agreed ones, or none of them. */
+  /**
+   * Reads the parts on which the drives agree. `isPlain`: no drive reports more parts than the agreed ones, or none of
+   * them.
+   */
   private async readParts(
     ref: UploadRef,
     only?: PartNumbers,
@@ -398,7 +413,8 @@ export class Uploads {
 
   /**
    * Makes the object and removes the upload. The upload is gone for every client before this resolves, because a part
-   * that came later would be acknowledged and lost.
+   * that came later would be acknowledged and lost. Throws like `Store.commit`, and QuorumError if the upload has
+   * ended.
    */
   async complete(request: CompleteRequest): Promise<Committed> {
     const place = request.ref.handle as UploadLocation;
@@ -418,12 +434,15 @@ export class Uploads {
     return committed;
   }
 
-  /** Called under the upload's lock. */
+  /** Checks that the upload has not ended, and throws QuorumError otherwise. The caller holds the upload's lock. */
   private requireOpen({ path }: UploadLocation): void {
     if (this.ended.peek(path)) throw new QuorumError("WriteQuorum", "the upload has ended");
   }
 
-  /** A Complete is a put whose data are an upload. Null: it is completed already. Called under the upload's lock. */
+  /**
+   * Commits a put whose data are the upload's parts. Returns null if the upload is completed already. The caller holds
+   * the upload's lock.
+   */
   private async commitParts(request: CompleteRequest, place: UploadLocation): Promise<Committed | null> {
     const { ref, versionId, reads, signal } = request;
     await using staged = await stageUpload(place, request.parts);
@@ -440,6 +459,7 @@ export class Uploads {
     });
   }
 
+  /** Removes an upload and its parts. Throws QuorumError if too few drives remove it. */
   async abort(ref: UploadRef): Promise<void> {
     const place = ref.handle as UploadLocation;
     using _ = await this.pools.locks.acquire(`${SYSTEM_BUCKET}/${place.path}`);
@@ -458,7 +478,7 @@ export class Uploads {
   }
 }
 
-/** Null: the xl.meta is not that of an upload. */
+/** Decodes the state of an upload. Returns null if the xl.meta does not belong to an upload. */
 function stateOf(found: PlacedVersion, upload: Named & { uploadId: string; path: string }): UploadState | null {
   const { set } = found;
   const version = storedVersion(found.reading, found.merged, { isLatest: true, versionCount: 1 });

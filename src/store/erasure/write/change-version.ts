@@ -55,7 +55,7 @@ export class Underreplicated extends QuorumError {
     super("OutcomeUnknown", "the write has too few spare shards; the outcome is unknown");
   }
 
-  /** For a writer that gives up: has the version re-encoded in the background. */
+  /** Requests that the version be re-encoded in the background. A writer calls this when it gives up. */
   reencodeLater(key: ObjectPath): void {
     const { set } = this.put.staged as StagedShards;
     set.underreplicated.emit({ key, stamp: later(this.committed.stamp, this.committed.modTimeNs) });
@@ -108,8 +108,9 @@ function isEnoughWithout(staged: StagedShards, { quorum, fastQuorum }: Quorums, 
 }
 
 /**
- * A drive that did not respond to the read gets no commit. If the spare shards need it, it is waited for once and the
- * key is reread, which is cheaper than more parity.
+ * Waits for the drives that have missed the read, or excludes them, if the other drives are too few. A drive that did
+ * not respond to the read gets no commit. If the spare shards need it, it is waited for once and the key is reread,
+ * which is cheaper than more parity.
  */
 async function waitForUnread(staged: StagedShards, { key, states }: KeyReading): Promise<void> {
   const { set } = staged;
@@ -154,7 +155,10 @@ export async function putDeleteMarker(
   return { versionId: marker.versionId, modTimeNs: marker.modTimeNs ?? stamp, stamp };
 }
 
-/** The stamp must exceed a given time, or a client's next write of the key would sort below this version. */
+/**
+ * Raises the lower bound of a stamp to the version's time, if the change gives one. The stamp must exceed a given time,
+ * or a client's next write of the key would sort below this version.
+ */
 function aboveTime(above: Stamp, { modTimeNs }: Put | Marker): Stamp {
   return modTimeNs !== undefined && modTimeNs > above ? modTimeNs : above;
 }
@@ -180,7 +184,10 @@ export function requireSpareCopy(
   };
 }
 
-/** Patches or removes the shown copy of a version. Before a removal the caller has dropped all other copies. */
+/**
+ * Patches or removes the shown copy of a version. Before a removal the caller has dropped all other copies. Throws
+ * QuorumError if the commit fails; see `commitChange`.
+ */
 export async function changeOld(
   at: LockedKey,
   change: Extract<VersionChange, { kind: "patch" | "delete-version" }>,
@@ -205,7 +212,8 @@ export async function changeOld(
 
 /**
  * Patches the first of these versions, and those after it as far as the same drives hold them. Each must be shown. None
- * is skipped, because replication to plain S3 must queue them in order.
+ * is skipped, because replication to plain S3 must queue them in order. Throws QuorumError if the commit fails; see
+ * `commitChange`.
  */
 export async function patchVersions(at: LockedKey, patches: readonly VersionPatch[]): Promise<Committed> {
   const { key, located, above, background } = at;
@@ -243,7 +251,7 @@ export function batchOf(versions: readonly PlacedVersion[], versionIds: readonly
 
 /**
  * Removes the newest of these versions, and with it all others that the same drives hold. Each version must be shown,
- * and the caller has dropped all other copies.
+ * and the caller has dropped all other copies. Throws QuorumError if the commit fails; see `commitChange`.
  */
 export async function removeVersions(at: LockedKey, versionIds: readonly string[]): Promise<Committed> {
   const batch = batchOf(at.located === null ? [] : placedEntries(at.located), versionIds);
@@ -254,7 +262,7 @@ export async function removeVersions(at: LockedKey, versionIds: readonly string[
   return { versionId: first.merged.header.versionId, modTimeNs: first.merged.header.modTime, stamp, removed };
 }
 
-/** Commits the removal of versions in one pool. */
+/** Commits the removal of versions in one pool. Throws QuorumError if the commit fails; see `commitChange`. */
 export function removeIn(
   { key, located, above, background }: LockedKey,
   { set, reading }: PoolReading,
@@ -366,7 +374,10 @@ function versionOfStaged(staged: StagedShards, version: Put): NewVersion {
   };
 }
 
-/** Metadata that were copied from another version have that version's flag. */
+/**
+ * Returns the metadata with the inline flag set or removed. Metadata that were copied from another version have that
+ * version's flag.
+ */
 function withInlineFlag(metaSys: Put["metaSys"], isInline: boolean): Put["metaSys"] {
   if (isInline) return new Map(metaSys).set(INLINE_DATA_KEY, TRUE);
   return metaSys.has(INLINE_DATA_KEY) ? new Map([...metaSys].filter(([name]) => name !== INLINE_DATA_KEY)) : metaSys;

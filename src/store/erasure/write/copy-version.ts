@@ -42,12 +42,15 @@ import { ensureRedundancy, nextDataDir, StagedShards } from "./staged-shards.ts"
 
 type Metadata = Pick<NewVersion, "metaSys" | "metaUsr">;
 
-/** The version with the metadata that were changed last. */
+/** The version with the metadata that were changed last. Throws FormatError if the version is malformed. */
 export function bodyOf({ reading, merged }: PlacedVersion): AnyVersion {
   return decodedVersion(versionOn(reading, merged, merged.holders[0] as number));
 }
 
-/** The stored bytes that a copy needs; null = it is metadata only: a delete marker, or a tiered or purged version. */
+/**
+ * The stored bytes that a copy needs; null = it is metadata only: a delete marker, or a tiered or purged version.
+ * Throws like `bodyOf`.
+ */
 export function bytesToCopy(source: PlacedVersion): number | null {
   const body = bodyOf(source);
   return body.type !== VERSION_TYPE.deleteMarker && hasLocalData(source.merged.header, body) ? body.sizeBytes : null;
@@ -98,7 +101,10 @@ function staysInline(
   return !hasLargeMeta(target, key) && inlineFits(target, "versioned", sizeBytes, parity);
 }
 
-/** A repeated CompleteMultipartUpload finds its version by the beginning of this name. */
+/**
+ * Names the data directory of a copy. A repeated CompleteMultipartUpload finds its version by the beginning of this
+ * name.
+ */
 function dataDirOfCopy(body: AnyVersion, { resources: { rng } }: ErasureSet): string {
   const isNamed = body.type === VERSION_TYPE.object && isUuidText(body.dataDir);
   return isNamed ? nextDataDir(body.dataDir, rng.uuid()) : dataDirectoryName(rng.uuid());
@@ -127,7 +133,7 @@ function partSources(
 
 /**
  * Commits a copy whose data are staged, and returns its header. `source` is from the quorum read in `at`, so no change
- * of its tags is lost.
+ * of its tags is lost. Throws QuorumError if the commit fails, or reaches too few drives to be acknowledged.
  */
 export async function commitCopy(
   at: LockedKey,
@@ -147,7 +153,10 @@ export async function commitCopy(
   }
 }
 
-/** Commits the copy of a version that has no data on the drives. */
+/**
+ * Commits the copy of a version that has no data on the drives. Throws QuorumError if the commit fails; see
+ * `commitChange`.
+ */
 export async function commitMetadataCopy(
   at: LockedKey,
   source: PlacedVersion,

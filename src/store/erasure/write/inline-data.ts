@@ -4,7 +4,10 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import { BLOCK_BYTES } from "../shards/write-shards.ts";
 import type { StageRequest } from "../store.ts";
 
-/** Every change of a key writes the inline data of all its versions again, so a large xl.meta gets no more of them. */
+/**
+ * Whether a local drive knows the key's xl.meta to be large. Every change of a key writes the inline data of all its
+ * versions again, so a large xl.meta gets no more of them.
+ */
 export function hasLargeMeta(set: ErasureSet, path: ObjectPath): boolean {
   return set.drives.some((drive) => drive?.local?.hasLargeMeta?.(path) === true);
 }

@@ -118,7 +118,10 @@ async function verifyPart(linking: Linking, part: StoredPart): Promise<void> {
   }
 }
 
-/** Throws QuorumError if a drive has dropped out, or the signal's reason if the request was cancelled. */
+/**
+ * Checks that the linking can continue. Throws QuorumError if a drive has dropped out, or the signal's reason if the
+ * request was cancelled.
+ */
 function requireAllDrives({ files, holders, signal }: Linking): void {
   signal.throwIfAborted();
   if (files.holders().size < holders.size) throw new QuorumError("WriteQuorum", "a drive has no intact link");

@@ -20,7 +20,10 @@ import { batchOf, type LockedKey, patchVersions } from "./change-version.ts";
 export const NO_TARGETS = "=COMPLETE;";
 const PURGED = new Map([[PURGE_STATUS_KEY, Buffer.from(NO_TARGETS)]]);
 
-/** Like `removeVersions`, but leaves tombstones. Null: nothing was done, because `removeVersions` is safe. */
+/**
+ * Like `removeVersions`, but leaves tombstones. Null: nothing was done, because `removeVersions` is safe. Throws
+ * QuorumError if too few drives have the version or accept the change.
+ */
 export async function purgeIfMissed(at: LockedKey, versionIds: readonly string[]): Promise<Committed | null> {
   const versions = at.located?.versions ?? [];
   const isUnversioned = versions.every(({ merged }) => merged.header.hasId(NULL_VERSION_ID));

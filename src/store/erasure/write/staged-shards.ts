@@ -89,7 +89,7 @@ export class StagedShards implements Staged {
     return this.set.size - this.current.parity;
   }
 
-  /** The commit takes the data directory of an upload. */
+  /** Whether the commit takes the data directory of an upload. */
   get isUpload(): boolean {
     return this.elsewhere?.source !== undefined;
   }
@@ -159,6 +159,7 @@ export class StagedShards implements Staged {
     return { key, k: this.k, m: this.current.parity, blockBytes: BLOCK_BYTES, places, parts: [] };
   }
 
+  /** Streams a range of the staged data to `sink`. Throws QuorumError if too few shards can be read. */
   stream(sink: ByteSink, offset: number, length: number): Promise<void> {
     const { set, content, current } = this;
     const folder = stagedFolder(current.op, current.dataDir);
@@ -230,7 +231,10 @@ export class StagedShards implements Staged {
   }
 }
 
-/** Re-encodes the data if that is needed, before the key is locked. If it fails, what was staged is removed. */
+/**
+ * Re-encodes the data if that is needed, before the key is locked. Throws QuorumError if too few drives are left. After
+ * any error, the staged data are removed.
+ */
 export async function ensureRedundancy(staged: StagedShards): Promise<StagedShards> {
   try {
     await staged.makeRedundant();
@@ -242,8 +246,8 @@ export async function ensureRedundancy(staged: StagedShards): Promise<StagedShar
 }
 
 /**
- * Every coding gets a directory of its own, also when two nodes complete one upload at once. Otherwise the metadata of
- * one coding could be paired with the files of another.
+ * Names the data directory for another coding of the same data. Every coding gets a directory of its own, also when two
+ * nodes complete one upload at once. Otherwise the metadata of one coding could be paired with the files of another.
  */
 export function nextDataDir(dataDir: string, uuid: string): string {
   return dataDir.slice(0, -CODING_DIGITS) + uuid.slice(-CODING_DIGITS);

@@ -23,7 +23,10 @@ export function withTrueDate(request: CommitRequest, { stamps, time }: SetResour
   return hasDate ? dated(request, stamps, earliestMs) : request;
 }
 
-/** The time alone orders the versions of a key. So the key is read, and a new version is never dated before another. */
+/**
+ * Wraps a request so that its new version is dated by the clock instead of by its stamp. The time alone orders the
+ * versions of a key. So the key is read, and a new version is never dated before another.
+ */
 function dated(request: CommitRequest, stamps: SetResources["stamps"], earliestMs: number): CommitRequest {
   const isBlind = request.reads === "none";
 

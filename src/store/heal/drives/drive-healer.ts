@@ -92,7 +92,7 @@ export class RebuildLog {
   private readonly startedMs: number;
   private loggedMs: number;
 
-  /** `fields`: added to every line. */
+  /** Logs the start of a rebuild. `fields` are added to every line. */
   constructor(
     private readonly log: Log,
     private readonly clock: Clock,

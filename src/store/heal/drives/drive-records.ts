@@ -116,7 +116,10 @@ function noteOf(position: number): string {
   return `drives/${position}`;
 }
 
-/** Returns false if the drive has failed. */
+/**
+ * Writes a record to a drive, unless the drive has the same record or one of a newer release. Returns false if the
+ * drive has failed.
+ */
 async function writeIfChanged({ maintenance }: Drive, note: string, record: DriveRecord): Promise<boolean> {
   const stored = await maintenance.readNote(note);
   if (!stored.ok) return false;

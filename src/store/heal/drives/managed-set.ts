@@ -113,7 +113,10 @@ export class ManagedSet implements SetOfSlot {
     if (arrival.isReplaced) this.trustReplacedDrives();
   }
 
-  /** Marks drives as complete. From now on, and after a restart, they vote like the others. */
+  /**
+   * Marks drives as complete. From now on, and after a restart, they vote like the others. Throws RebuildFlagError if a
+   * drive's flag cannot be removed.
+   */
   async markRebuilt(whole: readonly DriveSlot[] = this.slots): Promise<void> {
     const restored = whole.filter((slot) => this.isCoveredByParity(slot));
 

@@ -85,7 +85,9 @@ export class ReplayJob implements Job {
     return this.work.get(drive)?.at(this.set.clock.elapsedMs()) ?? NO_WORK;
   }
 
-  /** `isForced`: a drive may have come back. */
+  /**
+   * Returns the id of a new pass if a drive is ready for its hints, or null. `isForced`: a drive may have come back.
+   */
   async due({ round }: JobStatus, isForced: boolean): Promise<string | null> {
     if (isForced) {
       this.backoffs.clear();
@@ -272,8 +274,9 @@ export async function makeBuckets(drive: Drive, buckets: readonly string[], deps
 }
 
 /**
- * A drive removes a bucket, and misses its new creation. It then refuses every repair that has no later stamp. This one
- * is just below the time of the bucket's document, because a removal that is under way has that time, and must win.
+ * Returns the stamp with which a repair may recreate a bucket. A drive removes a bucket, and misses its new creation.
+ * It then refuses every repair that has no later stamp. This one is just below the time of the bucket's document,
+ * because a removal that is under way has that time, and must win.
  */
 async function stampOfBucket({ store }: BucketDeps, name: string): Promise<Stamp | undefined> {
   const document = await store.readVersion(SYSTEM_BUCKET, bucketDocumentPath(name)).catch(nullIfUnavailable);

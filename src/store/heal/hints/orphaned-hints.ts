@@ -28,7 +28,7 @@ export class OrphanedHints {
     private readonly clock: Clock,
   ) {}
 
-  /** Called before each round of hint replay. */
+  /** Adopts the hints of peers that have been offline for GONE_MS. Call it before each round of hint replay. */
   async takeOver(set: ErasureSet, hintStore: HintStore): Promise<void> {
     this.findOfflinePeers();
     for (const [node, { sinceMs, taken }] of this.absences) {

@@ -69,7 +69,10 @@ export class RemovalReplay {
     return done;
   }
 
-  /** The hints stay. The regular replay clears them, and retries what fails here. */
+  /**
+   * Heals a key on the online drives that have missed a removal. The hints stay. The regular replay clears them, and
+   * retries what fails here.
+   */
   private async heal(set: ErasureSet, key: ObjectPath): Promise<void> {
     const hasMissedRemoval = (position: number): boolean =>
       isOnline(set.drives[position] ?? null) && (set.hints?.removed(position, key)?.size ?? 0) > 0;

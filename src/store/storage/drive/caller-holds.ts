@@ -47,7 +47,7 @@ export class CallerHolds {
     return await drive.release(key);
   }
 
-  /** The connection has ended. */
+  /** Releases all of the caller's holds, after its connection has ended. */
   async end(): Promise<void> {
     this.isOver = true;
     const all = [...this.held.values()];

@@ -105,7 +105,7 @@ const MEANINGS: Readonly<Record<number, ErrnoDescription>> = {
   },
 };
 
-/** For example "permission denied (EACCES)". */
+/** Describes an errno, for example as "permission denied (EACCES)". */
 export function errnoText(errno: number): string {
   const meaning = MEANINGS[errno];
   return meaning === undefined ? `system error (errno ${errno})` : `${meaning.explanation} (${meaning.name})`;

@@ -9,7 +9,10 @@ import type { Drive, ShardFile } from "./drive.ts";
 export const FLOW_BLOCK_BYTES_MAX: number = 1024 * 1024;
 
 export interface Flows {
-  /** Null: a drive cannot be reached in this way, or no link or descriptor is free. */
+  /**
+   * Prepares a native download. Returns null if a drive cannot be reached in this way, or no link or descriptor is
+   * free.
+   */
   download(plan: DownloadPlan): Download | null;
 }
 

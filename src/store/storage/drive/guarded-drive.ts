@@ -119,7 +119,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private readonly watch: DeadlineWatch;
   private readonly stalls: StallDetector;
 
-  /** `drive`: null = no drive is attached (drive-slot.ts). */
+  /** Puts a guard around a drive. `drive` is null while no drive is attached (drive-slot.ts). */
   constructor(
     private drive: Drive | null,
     private readonly options: GuardOptions,
@@ -147,7 +147,10 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return this.stalls.progress;
   }
 
-  /** For the metrics. `meanMs`: mean times of the last minute in ms, by the name of the call. */
+  /**
+   * Returns the statistics of the drive's calls, for the metrics. `meanMs`: mean times of the last minute in ms, by the
+   * name of the call.
+   */
   stats(): {
     readonly waiting: number;
     readonly refused: number;
@@ -222,7 +225,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     });
   }
 
-  /** Called by GuardedMaintenance. */
+  /** Passes a call of GuardedMaintenance through the guard. */
   forwardMaintenance(
     name: CallName,
     policy: CallPolicy,
@@ -234,7 +237,9 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return this.pass(this.drive?.maintenance ?? null, name, policy, a, b, c, d);
   }
 
-  /** `to`: may be null only while every call is refused. */
+  /**
+   * Forwards a call to `to` under its policy, or refuses the call. `to` may be null only while every call is refused.
+   */
   private pass(
     to: object | null,
     name: CallName,
@@ -272,7 +277,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return refusal === null ? super.commit(...args) : Promise.resolve(bad(refusal));
   }
 
-  /** A hold granted after its deadline would leak, so it is released here. */
+  /** Takes a hold on a key's data. A hold granted after its deadline would leak, so it is released here. */
   override async hold(...args: Parameters<Drive["hold"]>): Promise<DriveOutcome<boolean>> {
     const refusal = this.refusal("hold");
     if (refusal !== null) return bad(refusal);
@@ -283,7 +288,10 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return response;
   }
 
-  /** Also sent to an offline drive, because the hold is in its memory, but not awaited then. */
+  /**
+   * Releases a hold. The call is also sent to an offline drive, because the hold is in its memory, but is then not
+   * awaited.
+   */
   override release(...args: Parameters<Drive["release"]>): Promise<DriveOutcome<void>> {
     const refusal = this.refusal("release");
     if (refusal === null) return this.timed("release", (this.drive as Drive).release(...args));
@@ -374,7 +382,10 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     });
   }
 
-  /** Called when a call misses its deadline. Returns the caller's error. */
+  /**
+   * Records that a call has missed its deadline, and takes the drive offline if the set can spare it. Returns the
+   * caller's error.
+   */
   hung(what: string, call: Watched): { readonly ok: false; readonly error: DriveError } {
     this.timeouts++;
     this.errorCount++;
@@ -397,7 +408,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     if (late?.size === 0) this.lateCalls.delete(what);
   }
 
-  /** Called when a call completes, even after its deadline. */
+  /** Records the duration and outcome of a completed call, even after its deadline. */
   ended(
     call: Watched,
     outcome: DriveOutcome<unknown>,
@@ -455,7 +466,10 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     });
   }
 
-  /** If the close is refused, the writer is aborted, because the caller is done with it. */
+  /**
+   * Closes a shard writer through the guard. If the close is refused, the writer is aborted, because the caller is done
+   * with it.
+   */
   private closed(writer: ShardWriter): Promise<DriveOutcome<void>> {
     const refused = this.refused("close");
     if (refused !== null) writer.abort().then(undefined, crash);

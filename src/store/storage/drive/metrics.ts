@@ -53,7 +53,7 @@ function driveCallFamilies({ gauge, counter }: Families, slots: readonly DriveCa
   );
 }
 
-/** The slower slot counts. */
+/** Returns the mean latency of each call of a drive, in microseconds. Of two slots, the slower one counts. */
 function latencyRows(drive: string, slots: readonly DriveCallFacts[]): MetricRow[] {
   const calls = new Set(slots.flatMap(({ meanMs }) => [...meanMs.keys()]));
   return [...calls].map((call) => {

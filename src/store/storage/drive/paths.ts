@@ -65,7 +65,7 @@ export function uploadParent(bucket: string, key: string): string {
   return new Bun.CryptoHasher("sha256").update(`${bucket}/${key}`).digest("hex");
 }
 
-/** `initiatedNs`: ns since 1970. */
+/** Names the directory of an upload. `initiatedNs` is in ns since 1970. */
 export function uploadDirName(uuid: string, initiatedNs: bigint): string {
   return `${uuid}x${initiatedNs}`;
 }

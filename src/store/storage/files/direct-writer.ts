@@ -14,7 +14,7 @@ export interface DirectWriterDeps {
 export class DirectWriter implements ShardWriter {
   private last: Promise<unknown> = Promise.resolve();
 
-  /** `descriptor`: null = the file is opened for each write. */
+  /** Creates the writer of one file. If `descriptor` is null, the file is opened for each write. */
   private constructor(
     private readonly disk: Disk,
     private readonly path: string,
@@ -54,7 +54,10 @@ export class DirectWriter implements ShardWriter {
     return run;
   }
 
-  /** The sync covers what links have written to the file too. */
+  /**
+   * Waits for the last write, and then syncs and closes the file. The sync covers what links have written to the file
+   * too.
+   */
   async close(): Promise<DriveOutcome<void>> {
     await this.last;
     const { error } = await this.disk.run([this.opening(true), step.fdatasync()]);

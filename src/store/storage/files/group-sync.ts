@@ -18,7 +18,10 @@ export class GroupSync {
   private directories: Outcomes = new Map();
   private running: Promise<void> | null = null;
 
-  /** `disk`: should be a lane of its own, so that the commit logs do not queue behind these fsyncs. */
+  /**
+   * Creates a group that syncs on `disk`. That should be a lane of its own, so that the commit logs do not queue behind
+   * these fsyncs.
+   */
   constructor(private readonly disk: Disk) {}
 
   /** Makes the current content of a file durable. Resolves to the errno, or to 0. */

@@ -66,7 +66,10 @@ export class NativeFlows implements Flows {
   }
 }
 
-/** The local files come first, so that they are read while the others are on their way. Null: a drive has no access. */
+/**
+ * Groups the shard files of a plan by how they are reached. The local files come first, so that they are read while the
+ * others are on their way. Null: a drive has no access.
+ */
 function sourcesOf(plan: DownloadPlan): Source[] | null {
   const sources: Source[] = [];
 

@@ -122,7 +122,7 @@ export class NativeLink implements ShardLink {
     this.deps.codec.symbols.sherd_shutdown(this.descriptor);
   }
 
-  /** Only when no thread uses the link: the descriptor's number may be reused at once. */
+  /** Closes the link. No thread may be using it, because the descriptor's number may be reused at once. */
   close(): void {
     assert(this.state !== "closed", "a link is closed once");
     this.state = "closed";

@@ -41,7 +41,10 @@ export class SpaceLedger {
   /** For each measurement in progress, what it may miss. */
   private readonly unseen = new Set<SpaceAmount>();
 
-  /** Dispose of the claim when its bytes are on the drive, or in the backlog. Only a measurement returns them. */
+  /**
+   * Deducts the bytes of a write from the free space. Dispose of the claim when its bytes are on the drive, or in the
+   * backlog. Only a measurement returns them.
+   */
   claim(bytes: number): Disposable {
     this.freeBytes -= bytes;
     this.freeInodes -= INODES_PER_CLAIM;

@@ -94,7 +94,10 @@ export class Spellings {
     for (const prefix of prefixesOf(path)) this.verified.set(folded(prefix), prefix);
   }
 
-  /** Returns false if the file system rejects or changes a name in the path, as exFAT rejects `a:b`. */
+  /**
+   * Checks whether the file system can store a path. Returns false if the file system rejects or changes a name in the
+   * path, as exFAT rejects `a:b`.
+   */
   async canStore(path: string): Promise<boolean> {
     const [, first = "", ...nested] = path.split("/");
     if (nested.some((name) => folded(name) === folded(META_FILE))) return false;
@@ -105,7 +108,10 @@ export class Spellings {
     return true;
   }
 
-  /** An error that is not about the name, such as a full drive, is left for the write to report. */
+  /**
+   * Tests with a temporary folder whether the file system stores a name unchanged. An error that is not about the name,
+   * such as a full drive, is left for the write to report.
+   */
   private async keepsName(name: string): Promise<boolean> {
     const folder = `${this.root}/${SYSTEM_BUCKET}/tmp/${this.rng.uuid()}`;
     const made = await this.inner.run([step.mkdir(folder), step.mkdir(`${folder}/${name}`)]);
@@ -133,7 +139,10 @@ export class Spellings {
     return after.error === 0 ? "other" : absentOr(after.error);
   }
 
-  /** Also caches the names that follow, so that a scan does not list the parent again for each key. */
+  /**
+   * Lists the parent folder to learn whether a name exists in exactly this spelling. Also caches the names that follow,
+   * so that a scan does not list the parent again for each key.
+   */
   private async findInParent(path: string): Promise<Spelling> {
     const parent = path.slice(0, path.lastIndexOf("/") + 1);
     const name = path.slice(parent.length);

@@ -102,7 +102,7 @@ export class DriveIndex implements CommitSink {
     this.isComplete = this.index.getNote(COMPLETE) === "yes";
   }
 
-  /** Called once all missed changes have been replayed. Starts a build if the index is incomplete. */
+  /** Marks the index as open, once all missed changes have been replayed. Starts a build if the index is incomplete. */
   async begin(): Promise<void> {
     this.isBegun = true;
     await this.writeNote("open");
@@ -213,7 +213,10 @@ export class DriveIndex implements CommitSink {
 
   // ---- queries; null = no complete index, or one that is too far behind
 
-  /** `doubts`: returns the keys in doubt at the moment of the page. */
+  /**
+   * Lists one page, or returns null if the index is unavailable. `doubts`: returns the keys in doubt at the moment of
+   * the page.
+   */
   list(request: IndexListRequest, doubts: () => readonly string[]): Promise<IndexPage | null> {
     return this.consult((index) => listIndex(index, request, doubts()));
   }
@@ -285,7 +288,7 @@ export class DriveIndex implements CommitSink {
     }
   }
 
-  /** See `KeyIndex.check`. Returns false if the index is corrupt; it is then rebuilt. */
+  /** Checks the index with `KeyIndex.check`. Returns false if the index is corrupt; it is then rebuilt. */
   async check(): Promise<boolean> {
     const { index } = this;
     if (!this.isComplete || index === null) return true;

@@ -13,7 +13,7 @@ import type { RowCache } from "./row-cache.ts";
 /** The drive interface that the build reads from. */
 export interface Tree {
   buckets(): Promise<DriveOutcome<readonly string[]>>;
-  /** As `pagesOnDrive`. */
+  /** Yields the names in a directory page by page, like `pagesOnDrive`. */
   pages(folder: ObjectPath, after: string): AsyncIterable<DriveOutcome<Pick<NamePage, "names">>>;
   readWithChildren(key: ObjectPath): Promise<DriveOutcome<KeyWithChildren>>;
 }
@@ -23,7 +23,10 @@ export interface BuildOptions {
   readonly rowCache: RowCache;
   /** The number of directories that the next step reads at once. */
   stepSize(): number;
-  /** The rows of one step are made between `begin` and `end`. The caller records which keys change in that time. */
+  /**
+   * Begins a step. The rows of one step are made between `begin` and `end`. The caller records which keys change in
+   * that time.
+   */
   begin(): void;
   end(rows: readonly TableChange[], position: string): Promise<void>;
   /** The position at which an earlier build stopped; "" = the beginning. */

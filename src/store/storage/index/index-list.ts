@@ -14,7 +14,7 @@ const SCANNED_MAX = 4096;
 /** Rows to read after a seek. One is enough where one common prefix follows another. */
 const ROWS_AFTER_A_SEEK = 1;
 
-/** `doubts`: keys of the bucket that are in doubt on this drive. */
+/** Lists one page of the index. `doubts` are the bucket's keys that are in doubt on this drive. */
 export function listIndex(index: KeyIndex, request: IndexListRequest, doubts: readonly string[]): IndexPage {
   const { prefix, limit } = request;
   const before = prefix === "" ? null : endOfPrefix(prefix);

@@ -129,7 +129,7 @@ function indexedVersion(name: RowName, version: XlVersion): IndexedVersion {
   };
 }
 
-/** False for the row of a key whose xl.meta is absent or cannot be decoded. */
+/** Whether a row belongs to a key whose xl.meta exists and can be decoded. */
 export function isOfReadableFile(value: string | null): boolean {
   return value !== null && !value.startsWith(`${UNREADABLE} `);
 }
@@ -195,7 +195,10 @@ function hashOf(prints: readonly string[]): string {
   return (Bun.hash.xxHash64(prints.join("")) as bigint).toString(36);
 }
 
-/** No reader needs this field any more. It stays so that existing indexes need no rebuild. */
+/**
+ * Returns the highest number of data shards among a key's versions. No reader needs this field any more. It stays so
+ * that existing indexes need no rebuild.
+ */
 function dataShardsMax(meta: XlMeta): number {
   let most = 0;
   for (const { header } of meta.versions) if (header.ecM > most) most = header.ecM;

@@ -93,8 +93,9 @@ export class KeyIndex {
   }
 
   /**
-   * `failed` is called once if a batch cannot be written; then nothing is written any more. `clock`: null = rounds do
-   * not wait for more rows or for reads, and nobody stops waiting for them.
+   * Opens an existing index, and throws TableError if its file cannot be read. `failed` is called once if a batch
+   * cannot be written; then nothing is written any more. `clock`: null = rounds do not wait for more rows or for reads,
+   * and nobody stops waiting for them.
    */
   static async open(
     tables: Tables,
@@ -122,7 +123,7 @@ export class KeyIndex {
     return new KeyIndex(await tables.create(path), failed, clock, new Map());
   }
 
-  /** The table has every change up to this sequence. */
+  /** Returns the sequence up to which the table has every change. */
   position(): bigint {
     return this.held;
   }
@@ -244,7 +245,10 @@ export class KeyIndex {
     return rows.map(({ key, amount }) => ({ position: key, bytes: amount }));
   }
 
-  /** A tail that has filled while the pages were in memory takes minutes once they are not. */
+  /**
+   * Flushes the tail, and returns false if that takes longer than FLUSH_MS. A tail that has filled while the pages were
+   * in memory takes minutes once they are not.
+   */
   private async isFlushedInTime(): Promise<boolean> {
     const flushing = this.flushed();
     return (await (this.clock === null ? flushing : withTimeout(this.clock, FLUSH_MS, flushing))) !== null;
@@ -256,7 +260,9 @@ export class KeyIndex {
     this.startWriting();
   }
 
-  /** Resolves when every row recorded so far is in the table. */
+  /**
+   * Resolves when every row recorded so far is in the table. Throws the table's error if a batch could not be written.
+   */
   async flushed(): Promise<void> {
     this.startWriting();
     const enough = this.roundsBegun + 1; // the present round may lack some rows
@@ -267,7 +273,10 @@ export class KeyIndex {
     if (this.failure !== null) throw this.failure;
   }
 
-  /** Makes the table durable. Returns its sequence: after a crash later changes must be recorded again. */
+  /**
+   * Makes the table durable. Returns its sequence: after a crash later changes must be recorded again. Throws the
+   * table's error if a write or the sync fails.
+   */
   async sync(): Promise<bigint> {
     await this.flushed();
     const position = this.held;
@@ -276,8 +285,8 @@ export class KeyIndex {
   }
 
   /**
-   * Returns false, or throws, if the table is damaged. Of a large table it reads only the replication queues, page by
-   * page. The comparison of the drives reads the rows of the keys.
+   * Checks the integrity of the table. Returns false, or throws, if the table is damaged. Of a large table it reads
+   * only the replication queues, page by page. The comparison of the drives reads the rows of the keys.
    */
   async check(): Promise<boolean> {
     if (!(await this.table.check())) return false;
@@ -405,12 +414,15 @@ export class KeyIndex {
     this.held = sequence;
   }
 
-  /** A cold read fetches one page after the other. Without this pause, each of them would wait for a batch. */
+  /**
+   * Waits up to BATCH_MS for the reads in flight. A cold read fetches one page after the other. Without this pause,
+   * each of them would wait for a batch.
+   */
   private async yieldToReads(): Promise<void> {
     if (this.clock !== null) await withTimeout(this.clock, BATCH_MS, Promise.allSettled(this.reads));
   }
 
-  /** Called after a batch that has written the first `count` of the rows. */
+  /** Shortens the tail and admits waiting writers, after a batch has written the first `count` of the rows. */
   private onWritten(rows: readonly TableChange[], count: number): void {
     this.batches++;
     this.tail.written(rows.slice(0, count));

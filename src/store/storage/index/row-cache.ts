@@ -40,7 +40,7 @@ export class RowCache {
     return this.rows.get(name)?.cached;
   }
 
-  /** The newest row is kept, however many versions it has. */
+  /** Caches a row, and evicts the oldest rows to make room. The newest row is kept, however many versions it has. */
   set(name: string, cached: CachedRow): void {
     this.delete(name);
 

@@ -70,8 +70,8 @@ export class DriveFolders {
   }
 
   /**
-   * Spares the caller the reads of keys that are gone. On a hard disk it can take minutes, and the listing then shows
-   * their names, as it shows those of stuck keys.
+   * Applies the logged removals below a folder, which spares the caller the reads of keys that are gone. On a hard disk
+   * it can take minutes, and the listing then shows their names, as it shows those of stuck keys.
    */
   private async applyRemovals(bucket: string, path: string): Promise<DriveError | null> {
     const { overlay, apply, stuck, isReadOnly } = this.log;

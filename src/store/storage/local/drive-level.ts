@@ -68,12 +68,17 @@ export class DriveLevel {
     private durable: number,
   ) {}
 
-  /** Records and files of this level may be written to the drive: no build that lacks the level will open it. */
+  /**
+   * The drive's level. Records and files of this level may be written to the drive: no build that lacks the level will
+   * open it.
+   */
   get current(): number {
     return this.durable;
   }
 
-  /** Never lowers the level. If the drive fails, `current` stays as it is. */
+  /**
+   * Raises the drive's level to the level in `note`, and never lowers it. If the drive fails, `current` stays as it is.
+   */
   raise(note: LevelNote): Promise<void> {
     // In turn, or a slow write of a lower level could replace the note of a higher one.
     const raised = this.raising.then(() => this.write(note));

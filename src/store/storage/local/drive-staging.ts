@@ -137,7 +137,10 @@ export class DriveStaging {
     }
   }
 
-  /** Staged data stay while their commit is in flight, and after an "Io" error, because the record may be durable. */
+  /**
+   * Runs the commit of a staged operation. Staged data stay while their commit is in flight, and after an "Io" error,
+   * because the record may be durable.
+   */
   async commit<T>(op: string, commit: () => Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
     const staged = this.staged.get(op) as Staging;
     this.endLease(op);
@@ -150,7 +153,7 @@ export class DriveStaging {
     return response;
   }
 
-  /** Staged data stay until the part is stored. */
+  /** Runs `put`, and keeps the operation's staged data until the part is stored. */
   async putPart(op: string, put: () => Promise<DriveOutcome<void>>): Promise<DriveOutcome<void>> {
     this.endLease(op);
     this.committing.add(op);
@@ -174,7 +177,10 @@ export class DriveStaging {
   }
 }
 
-/** A link that has failed may have left a part of the file. */
+/**
+ * Returns the steps that write a whole file, replacing an existing file. A link that has failed may have left a part of
+ * the file.
+ */
 function wholeFile(path: string, bytes: Uint8Array): Step[] {
   if (bytes.length < DIRECT_BYTES_MIN) return [step.writeFile(path, bytes)];
   return [step.unlink(path, Ignore.enoent), step.openDirect(path), step.writeDirect(bytes, 0)];

@@ -151,8 +151,9 @@ export class DriveUploads {
   }
 
   /**
-   * A later Complete waits for the removal. Otherwise it finds its parts and is recorded, they are removed, and the
-   * node dies. The replay takes them for moved, so a version without data replaces an acknowledged one.
+   * Removes an upload, after its calls in flight have ended. A later Complete waits for the removal. Otherwise it finds
+   * its parts and is recorded, they are removed, and the node dies. The replay takes them for moved, so a version
+   * without data replaces an acknowledged one.
    */
   remove(uploadPath: string): Promise<DriveOutcome<void>> {
     const before = [...(this.inFlight.get(uploadPath) ?? [])];

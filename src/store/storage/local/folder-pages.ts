@@ -100,7 +100,7 @@ export class FolderPages {
     for (const token of [...this.kept.keys()]) await this.drop(token);
   }
 
-  /** `spent`: the last window of the same walk. */
+  /** Starts to read a folder, and returns a small folder at once. `spent`: the last window of the same walk. */
   private async begin(request: NameRequest, spent: NameWindow | null): Promise<DriveOutcome<NamePage>> {
     const { files, clock, someNames } = this.options;
     const { bucket, path, after } = request;

@@ -308,8 +308,8 @@ export class LocalMaintenance implements DriveMaintenance {
   }
 
   /**
-   * Removes only names that sherd creates in tmp and in the trash: `<op>.<data directory>`, and `<uuid>` for a small
-   * file. Other programs' files are left alone.
+   * Removes abandoned staged data, and returns the number of entries. Removes only names that sherd creates in tmp and
+   * in the trash: `<op>.<data directory>`, and `<uuid>` for a small file. Other programs' files are left alone.
    */
   async sweepStaging(untouchedSinceNs: bigint): Promise<DriveOutcome<number>> {
     this.options.forgetUnwanted();

@@ -23,7 +23,10 @@ export class MetaCopier {
     private readonly clock: Clock,
   ) {}
 
-  /** `fileBytes`: the size that each file must have; 0 = any. The result is a promise if a disk read may be needed. */
+  /**
+   * Copies a key's xl.meta from each drive into one buffer. `fileBytes`: the size that each file must have; 0 = any.
+   * The result is a promise if a disk read may be needed.
+   */
   copy(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Copied | Promise<Copied> {
     if (fileBytes > 0) return this.copySized(drives, key, fileBytes, null);
 
@@ -35,7 +38,9 @@ export class MetaCopier {
     return bytes === NOT_IN_MEMORY ? this.read(drives, key, 0) : copied;
   }
 
-  /** `first`: the file of the first drive, if it has been read. */
+  /**
+   * Copies files of a known size, from memory if possible. `first`: the file of the first drive, if it has been read.
+   */
   private copySized(
     drives: readonly Drive[],
     key: ObjectPath,

@@ -23,7 +23,7 @@ function pathOf(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/${SYSTEM_PATHS.sherd}/rebuild`;
 }
 
-/** `root`: absolute path of the drive. */
+/** Durably marks the drive at the absolute path `root` as being rebuilt. Throws RebuildFlagError if that fails. */
 export async function setRebuildFlag(disk: Disk, root: string): Promise<void> {
   let { error } = await disk.run([
     step.mkdirPath(pathOf(root).slice(0, -"/rebuild".length), root),

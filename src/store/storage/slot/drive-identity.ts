@@ -51,7 +51,7 @@ export interface KernelFiles {
   readonly sysfs: string;
 }
 
-/** `path`: an existing directory. */
+/** Identifies the mount, the file system and the hardware that hold an existing directory. */
 export async function identifyDrive(disk: DriveDisk, path: string): Promise<DriveIdentity> {
   const isOnRoot = (await mountKindOf(disk, path)) === "root";
   const mount = await mountAt(disk, path);
@@ -115,7 +115,7 @@ export async function hardwareOf({ disk, sysfs }: KernelFiles, { number, source 
   return NO_HARDWARE;
 }
 
-/** virtio, NVMe, and SCSI with SATA each keep it in another place. */
+/** Reads a disk's serial number from sysfs. virtio, NVMe, and SCSI with SATA each keep it in another place. */
 async function serialOf(disk: DriveDisk, folder: string): Promise<string> {
   return (
     (await readAttribute(disk, `${folder}/serial`)) ||
@@ -131,7 +131,7 @@ async function readAttribute(disk: DriveDisk, path: string, skippedBytes = 0): P
   return error === 0 ? Buffer.from(buffer.subarray(skippedBytes, results[0])).toString("latin1").trim() : "";
 }
 
-/** The firmware chooses these texts, and they reach terminals. */
+/** Reduces a text to printable ASCII of limited length. The firmware chooses these texts, and they reach terminals. */
 function printable(text: string): string {
   return text
     .replace(/[^ -~]/g, "")

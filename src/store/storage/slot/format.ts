@@ -97,7 +97,7 @@ function fromSets(deploymentId: string, xl: Json): ParsedFormat {
   return { format: { deploymentId, driveId, sets: sets.map(asIds), distribution }, version: version === "2" ? 2 : 3 };
 }
 
-/** Version 1 has one set, called `jbod`, and `drive` instead of `this`. */
+/** Converts a format of version 1, which has one set, called `jbod`, and `drive` instead of `this`. */
 function fromVersion1(deploymentId: string, xl: Json): ParsedFormat {
   const driveId = asText(xl["drive"], "this drive's id");
   return { format: { deploymentId, driveId, sets: [asIds(xl["jbod"])], distribution: "CRCMOD" }, version: 1 };
@@ -130,7 +130,7 @@ function isSingleDrive(format: DriveFormat): boolean {
   return format.sets.length === 1 && format.sets[0]?.length === 1;
 }
 
-/** Encodes the file as MinIO does, always in the current version. */
+/** Encodes the file as MinIO does, always in the current version. Throws FormatError if the format is invalid. */
 export function serializeFormat(format: DriveFormat): Uint8Array {
   validateFormat(format);
   const json = {

@@ -19,7 +19,7 @@ const NOTE_BYTES_MAX = 8192;
 export class MountNotes {
   readonly folder: string;
 
-  /** `home`: the user's home folder. */
+  /** Locates the notes below `home`, the user's home folder. */
   constructor(private readonly home: string) {
     this.folder = `${home}/.sherd/mounted`;
   }

@@ -204,7 +204,10 @@ export async function openPool(options: OpenPoolOptions, seen?: ClassifiedPool):
   return toOpenedPool(options, reference, roots, used);
 }
 
-/** For each set, whether its other drives can rebuild an empty one. Only sets with an empty drive are examined. */
+/**
+ * Determines for each set whether its other drives can rebuild an empty drive. Only sets with an empty drive are
+ * examined.
+ */
 async function rebuildableSets(
   roots: readonly Root[],
   verdicts: readonly DriveVerdict[],

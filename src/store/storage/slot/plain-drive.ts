@@ -43,7 +43,10 @@ export class PlainDrive {
   /** The file that is written during a slow sync. It cannot be in the system folder, which moves. */
   private readonly probe: string;
 
-  /** `root`: the absolute path of a drive that this process has locked. No slot that will move may be open. */
+  /**
+   * Prepares to end a resize on one drive. `root`: the absolute path of a drive that this process has locked. No slot
+   * that will move may be open.
+   */
   constructor(
     private readonly disk: DriveDisk,
     private readonly root: string,
@@ -55,7 +58,10 @@ export class PlainDrive {
     this.probe = `${this.folder}/probe`;
   }
 
-  /** Touches only slots whose formats are those of these pools. Returns why it has failed, or null. */
+  /**
+   * Turns the drive back into a plain drive after a resize. Touches only slots whose formats are those of these pools.
+   * Returns why it has failed, or null.
+   */
   async restore(pools: Pick<ResizeNote, "drained" | "filled">): Promise<string | null> {
     try {
       await this.resumeRising();
@@ -103,7 +109,10 @@ export class PlainDrive {
     return reading.kind === "unformatted" ? NO_POOL : UNREADABLE;
   }
 
-  /** Without the flag, a start with the old arguments would find empty drives, and serve a second, empty store. */
+  /**
+   * Flags the drive as freed by a resize. Without the flag, a start with the old arguments would find empty drives, and
+   * serve a second, empty store.
+   */
   private async markFreed(): Promise<void> {
     await releaseStartSpace(this.disk, this.root);
     await this.durably([step.mkdirPath(freedFlagOf(this.root), this.root)]);
@@ -123,7 +132,10 @@ export class PlainDrive {
     await this.durably([step.syncfs(root), system]);
   }
 
-  /** What the operator keeps in the root stays there, unless the new pool has objects under the same name. */
+  /**
+   * Whether an entry in the drive's root must make way for the new pool. What the operator keeps in the root stays
+   * there, unless the new pool has objects under the same name.
+   */
   private async mustLeave({ name, isDirectory }: DirectoryEntry): Promise<boolean> {
     if (!isBucketDirectory(name)) return false;
 
@@ -209,7 +221,10 @@ export class PlainDrive {
     return kept;
   }
 
-  /** `spared`: the names that lead to a folder below `path`, which stays unless it is empty. */
+  /**
+   * Deletes a folder's contents, except for one folder. `spared`: the names that lead to a folder below `path`, which
+   * stays unless it is empty.
+   */
   private async deleteAllBut(path: string, spared: readonly string[]): Promise<void> {
     const [next, ...below] = spared;
     for (const { name, isDirectory } of next === undefined ? [] : await this.listIfPossible(path)) {

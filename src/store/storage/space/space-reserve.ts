@@ -96,7 +96,7 @@ export class SpaceReserve implements LedgerDrive {
     this.oversized = new OversizedKeys(deps.files);
   }
 
-  /** Called once the log is writable. */
+  /** Opens the reserve and measures the drive. Call it once the log is writable. */
   async open(): Promise<void> {
     await this.ballast.open();
     await this.oversized.open();
@@ -107,8 +107,9 @@ export class SpaceReserve implements LedgerDrive {
   }
 
   /**
-   * On a full drive, the second pool of a resize has no room for a reserve of its own. But the mover frees what it has
-   * moved, so it needs room only to begin. The reserve is lent to it until there is room for two.
+   * Releases the ballast if a resize cannot begin without that space. On a full drive, the second pool of a resize has
+   * no room for a reserve of its own. But the mover frees what it has moved, so it needs room only to begin. The
+   * reserve is lent to it until there is room for two.
    */
   private async lendToResize(): Promise<void> {
     const { ledger } = this;
@@ -154,17 +155,17 @@ export class SpaceReserve implements LedgerDrive {
     return Math.max(1, this.ledger.drives.size);
   }
 
-  /** Every commit must claim its space. */
+  /** Whether space is so low that every commit must claim its space. */
   get isLow(): boolean {
     return this.roomFor("data") < LOW_BYTES || this.ledger.freeInodes < LOW_INODES;
   }
 
-  /** The log must be applied without delay, because deletes free their space only then. */
+  /** Whether the log must be applied without delay, because deletes free their space only then. */
   get isTight(): boolean {
     return this.isFull || this.roomFor("data") < 4 * this.ballastBytes;
   }
 
-  /** Another program has taken space that applying the log needs, and the ballast does not make up for it. */
+  /** Whether another program has taken more of the space for applying the log than the ballast makes up for. */
   get isOverdrawn(): boolean {
     return this.roomFor("removal") < 0;
   }
@@ -188,7 +189,7 @@ export class SpaceReserve implements LedgerDrive {
     return good({ ...space.value, freeBytes, usedBytes: space.value.totalBytes - freeBytes });
   }
 
-  /** For a writer that cannot tell how much it takes. */
+  /** Whether there is room for a writer that cannot tell how much it will take. */
   async hasRoomFor(purpose: Purpose): Promise<boolean> {
     if (this.isLow) await this.measure();
     else this.poll(this.deps.clock.elapsedMs());
@@ -267,7 +268,10 @@ export class SpaceReserve implements LedgerDrive {
     return this.roomFor(purpose) >= bytes ? this.ledger.claim(bytes) : null;
   }
 
-  /** The ledger assumes the worst. So before a refusal the drive is measured, and then the logs are applied. */
+  /**
+   * Claims space, or returns null if the drive has too little. The ledger assumes the worst. So before a refusal the
+   * drive is measured, and then the logs are applied.
+   */
   private async claim(purpose: Purpose, bytes: number): Promise<Disposable | null> {
     await this.measure();
     let claim = this.tryClaim(purpose, bytes);
@@ -357,7 +361,7 @@ export class SpaceReserve implements LedgerDrive {
     return isReleased;
   }
 
-  /** Called for every write. Measures in the background, at most once a second. */
+  /** Measures the drive in the background, at most once a second. Every write calls this. */
   poll(nowMs: number): void {
     if (nowMs - this.measuredMs < MEASURE_MS) return;
     this.polling ??= this.measure().finally(() => {
@@ -365,7 +369,10 @@ export class SpaceReserve implements LedgerDrive {
     });
   }
 
-  /** Callers share the next measurement. One that has begun may have missed the space that they have freed. */
+  /**
+   * Measures the free space. Callers share the next measurement. One that has begun may have missed the space that they
+   * have freed.
+   */
   private measure(): Promise<void> {
     this.nextMeasurement ??= this.measureSerially();
     return this.nextMeasurement;

@@ -49,7 +49,7 @@ export interface QueueRange {
 
 const TIME_DIGITS = 19;
 
-/** Names sort by bucket, so `${bucket}/` selects the queues of one. */
+/** Returns the name of a queue. Names sort by bucket, so `${bucket}/` selects the queues of one. */
 export function queueName({ bucket, state, arn }: QueueId): string {
   return `${bucket}/${state}/${arn}`;
 }

@@ -48,7 +48,10 @@ function checksumOf(payload: Uint8Array): Buffer {
   return checksum;
 }
 
-/** Decodes the content of `part.N.meta`, and verifies its checksum if it has one. Byte values are views of `bytes`. */
+/**
+ * Decodes the content of `part.N.meta`, and verifies its checksum if it has one. Byte values are views of `bytes`.
+ * Throws FormatError if the record is malformed or its checksum is wrong.
+ */
 export function decodePartMeta(bytes: Uint8Array): PartRecord {
   const reader = new MsgpackReader(bytes);
   const part = readPartRecord(reader);
@@ -96,6 +99,7 @@ export function writePartRecord(writer: MsgpackWriter, part: PartRecord): void {
   }
 }
 
+/** Reads a part's record in the current or the old encoding. Throws FormatError if the record is malformed. */
 export function readPartRecord(reader: MsgpackReader): PartRecord {
   const tag = reader.peek();
   if ((tag & 0xf0) === 0x90 || tag === 0xdc || tag === 0xdd) return readOldRecord(reader);

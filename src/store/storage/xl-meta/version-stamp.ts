@@ -14,7 +14,7 @@ export function stampEntry(stamp: bigint): Uint8Array {
   return new TextEncoder().encode(stamp.toString());
 }
 
-/** The stamp of the last change of a version, in ns since 1970. */
+/** The stamp of the last change of a version, in ns since 1970. Throws FormatError if the version is malformed. */
 export function changedAt({ header, body }: XlVersion): bigint {
   const entry = metaSysOf(decodeVersion(body)).get(STAMP_KEY);
   const text = entry === undefined ? "" : new TextDecoder().decode(entry);

@@ -23,14 +23,20 @@ export function isPurged(body: AnyVersion): boolean {
   return status !== undefined && /PENDING|FAILED|COMPLETE/.test(Buffer.from(status).toString("latin1"));
 }
 
-/** True if no client may see the version: a free version, or a purged one. Decodes only bodies that may be purged. */
+/**
+ * True if no client may see the version: a free version, or a purged one. Decodes only bodies that may be purged.
+ * Throws FormatError if such a body is malformed.
+ */
 export function isHidden(version: XlVersion): boolean {
   if (version.header.isFreeVersion) return true;
   const mayBePurged = version.decoded != null || Buffer.prototype.includes.call(version.body, PURGE_KEY_BYTES);
   return mayBePurged && isPurged(decodedVersion(version));
 }
 
-/** False if the drives are not meant to have shards of the object: they are in a tier, or were purged. */
+/**
+ * Whether the drives should have shards of the version. They have none of a delete marker, or of an object that is in a
+ * tier or was purged.
+ */
 export function hasLocalData(header: XlHeader, body: AnyVersion): boolean {
   return (
     body.type === VERSION_TYPE.legacy || (body.type === VERSION_TYPE.object && header.usesDataDir && !isPurged(body))

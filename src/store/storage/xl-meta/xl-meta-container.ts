@@ -31,7 +31,10 @@ export interface XlVersion {
   row?: TableChange;
 }
 
-/** The fields of `version.body`, decoded once. Callers must not change them. */
+/**
+ * The fields of `version.body`, decoded once. Callers must not change them. Throws FormatError if the body is
+ * malformed.
+ */
 export function decodedVersion(version: XlVersion): AnyVersion {
   version.decoded ??= decodeVersion(version.body);
   return version.decoded;
@@ -192,7 +195,10 @@ export class InlineSection {
   #searches = 0;
   #isChanged = false;
 
-  /** The section reaches from `start`, after the checksum, to the end of the file. It may be empty. */
+  /**
+   * Wraps the inline section of a file, without parsing it yet. The section reaches from `start`, after the checksum,
+   * to the end of the file. It may be empty.
+   */
   constructor(file: Uint8Array, start = 0) {
     this.#file = file;
     this.#start = start;
@@ -270,7 +276,7 @@ export class InlineSection {
   }
 }
 
-/** `only`: the entries of all other keys are skipped. */
+/** Parses the inline section, up to any damage. If `only` is given, the entries of all other keys are skipped. */
 function parseEntries(file: Uint8Array, start: number, only?: string): Map<string, Uint8Array> {
   const entries = new Map<string, Uint8Array>();
   if (file.length === start || file[start] !== SECTION_VERSION) return entries;
@@ -321,7 +327,10 @@ function mentionsPartIndex(body: Uint8Array): boolean {
   return Buffer.from(body.buffer, body.byteOffset, body.length).includes("PartIdx");
 }
 
-/** Older writers stored replication times of delete markers in local time. */
+/**
+ * Returns a delete marker with its replication times in UTC, or null if nothing needs to change. Older writers stored
+ * replication times of delete markers in local time.
+ */
 function utcTimes(body: Uint8Array): AnyVersion | null {
   const version = decodeVersion(body);
   if (version.type !== VERSION_TYPE.deleteMarker) return null;

@@ -57,7 +57,7 @@ export class XlHeader {
     readonly ecM: number,
   ) {}
 
-  /** "null" or a UUID as text. */
+  /** The version id: "null" or a UUID as text. */
   get versionId(): string {
     this.#versionId ??= versionIdText(this.id);
     return this.#versionId;
@@ -124,7 +124,10 @@ function writeStampOf(version: AnyVersion, modTime: bigint): bigint {
   return stampAbove(version.type === VERSION_TYPE.legacy ? undefined : version.metaSys.get(WRITE_STAMP_KEY), modTime);
 }
 
-/** Does not decode the body: a read needs the stamps of all versions of a key, from every drive. */
+/**
+ * Finds the write stamp in an encoded version. Does not decode the body: a read needs the stamps of all versions of a
+ * key, from every drive.
+ */
 function writeStampIn(body: Uint8Array, modTime: bigint): bigint {
   if (!Buffer.prototype.includes.call(body, WRITE_STAMP_ENCODED)) return modTime;
 
@@ -136,7 +139,10 @@ function writeStampIn(body: Uint8Array, modTime: bigint): bigint {
   }
 }
 
-/** An entry below modTime is left over from an earlier version: MinIO copies MetaSys along with an object. */
+/**
+ * Returns the stamp in a MetaSys entry, or `modTime` if the entry is missing, invalid or lower. An entry below modTime
+ * is left over from an earlier version: MinIO copies MetaSys along with an object.
+ */
 function stampAbove(entry: Uint8Array | undefined, modTime: bigint): bigint {
   if (entry === undefined || entry.length > STAMP_DIGITS_MAX) return modTime;
   const text = Buffer.prototype.toString.call(entry, "latin1");
@@ -209,7 +215,10 @@ export function writeHeader(writer: MsgpackWriter, header: XlHeader): void {
 
 const NULL_ID_ENCODED = encodedBytes(NULL_ID);
 
-/** Reads the array. `headerVersion`: 1, 2 or 3. The id is a view of the input, or the shared NULL_ID. */
+/**
+ * Reads the array. `headerVersion`: 1, 2 or 3. The id is a view of the input, or the shared NULL_ID. Throws FormatError
+ * if the header is malformed.
+ */
 export function readHeader(reader: MsgpackReader, headerVersion: number): XlHeader {
   const count = reader.arrayHeader();
   if (count !== HEADER_LENGTHS[headerVersion]) throw new FormatError(`xl.meta: header of ${count} fields`);

@@ -139,7 +139,7 @@ function seek(reader: MsgpackReader, keys: readonly Uint8Array[]): boolean {
   return false;
 }
 
-/** Like `decodeVersion`, from the reader's position. */
+/** Like `decodeVersion`, from the reader's position. Throws FormatError if the version is malformed. */
 export function readVersion(reader: MsgpackReader): AnyVersion {
   const count = reader.mapHeader();
   let type = 0;

@@ -41,6 +41,7 @@ export class XlMeta {
     this.#inline = container.inline;
   }
 
+  /** Decodes an xl.meta into a copy that the caller may change. Throws FormatError if the file is damaged. */
   static decode(bytes: Uint8Array): XlMeta {
     const known = SHARED.get(bytes);
     if (known === undefined) return new XlMeta(readContainer(bytes));
@@ -68,7 +69,7 @@ export class XlMeta {
     return new XlMeta({ versions: [], inline: new InlineSection(new Uint8Array(0)) });
   }
 
-  /** Newest first, free versions included. */
+  /** All versions, newest first, free versions included. */
   get versions(): readonly XlVersion[] {
     return this.#versions;
   }
@@ -109,6 +110,9 @@ export class XlMeta {
     return this.setEncoded({ header: header ?? headerOf(decodeVersion(body)), body }, inline);
   }
 
+  /**
+   * Adds an encoded version, or replaces the version with its id. Throws FormatError if it meets a malformed version.
+   */
   setEncoded(version: XlVersion, inline?: Uint8Array): SetVersionResult {
     const { versionId } = version.header;
     const replaced = this.find(versionId);
@@ -149,7 +153,8 @@ export class XlMeta {
 
   /**
    * Merges metadata into a version; null removes a key. Data, inline data and unknown keys stay. Returns the version
-   * before the change, or undefined if the id does not exist. Delete markers take only `metaSys`.
+   * before the change, or undefined if the id does not exist. Delete markers take only `metaSys`. Throws FormatError if
+   * the version is malformed.
    */
   patchMeta(
     versionId: string,
@@ -196,7 +201,7 @@ export class XlMeta {
 
   /**
    * The data directory that becomes free when this version is removed or replaced. "" = none, because the data are
-   * inline, in a tier or shared, or the version is a delete marker.
+   * inline, in a tier or shared, or the version is a delete marker. Throws FormatError if it meets a malformed version.
    */
   dataDirFreedBy(versionId: string): string {
     const version = this.find(versionId);
@@ -204,7 +209,10 @@ export class XlMeta {
     return dataDir === "" || this.sharedDataDirCount(versionId, dataDir) > 0 ? "" : dataDir;
   }
 
-  /** The data directories that versions refer to, without those of inline data. */
+  /**
+   * The data directories that versions refer to, without those of inline data. Throws FormatError if it meets a
+   * malformed version.
+   */
   dataDirs(): ReadonlySet<string> {
     const out = new Set<string>();
     for (const version of this.#versions) {
@@ -295,7 +303,7 @@ export function versionsIn(bytes: Uint8Array | null): XlMeta | null {
   return typeof found === "string" ? null : found;
 }
 
-/** False only for a file that exists and cannot be decoded. */
+/** Whether a file can be decoded. A file that does not exist counts as readable. */
 export function isReadable(bytes: Uint8Array | null): boolean {
   return readMeta(bytes) !== "unreadable";
 }
