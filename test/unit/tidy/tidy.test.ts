@@ -7,6 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, posix, resolve } from "node:path";
 import { checkCitations, libraryOf } from "./citations.ts";
 import { checkForms } from "./console-forms.ts";
+import { checkDocstrings } from "./docstrings.ts";
 import { declaredTypes, listedTypes } from "./document-types.ts";
 import { importCycles, includeCycles } from "./import-cycles.ts";
 import { FOLDER_FILES_MAX, LAYERS } from "./layers.ts";
@@ -41,6 +42,53 @@ test("jobs and the admin API reach objects only with a verdict", () => {
     expect(findingsIn("src/features/batch/a.ts", code)).toEqual(["object without a verdict@2"]);
     expect(findingsIn("src/features/batch/owner.ts", code)).toEqual([]);
   }
+});
+
+describe("docstrings of functions", () => {
+  const refusedLines = (text: string): number[] => checkDocstrings({ path: "src/a.ts", text }).map(({ line }) => line);
+
+  test("start with a summary", () => {
+    expect(filesOf("src/**/*.{ts,tsx}").flatMap(checkDocstrings).map(formatViolation)).toEqual([]);
+  });
+
+  test.each([
+    "Throws QuorumError.",
+    "Never rejects.",
+    "Null: there is none.",
+    "False if the drive has failed.",
+    "True: it was new.",
+    "Returns null if there is none.",
+    "`root`: an absolute path.",
+    "`root` is an absolute path.",
+    "Call it once.",
+    "See Store.commit.",
+  ])("may have this note only after the summary: %s", (note) => {
+    expect(refusedLines(`/** ${note} */\nfunction read() {}`)).toEqual([1]);
+    expect(refusedLines(`/** Reads a key. ${note} */\nfunction read() {}`)).toEqual([]);
+  });
+
+  test.each([
+    "export async function* read() {}",
+    "private async read<T>(key: T) {}",
+    "get size(): number {}",
+    "constructor(root: string) {}",
+    "read?(key: string): void;",
+    "[Symbol.dispose](): void {}",
+    "const read = async (key: string) => {};",
+  ])("are checked on %s", (declaration) => {
+    expect(refusedLines(`\n  /**\n   * Throws QuorumError.\n   */\n  ${declaration}`)).toEqual([2]);
+  });
+
+  test.each([
+    "/** True if the drive is online. */\nfunction isOnline() {}",
+    "/** The size in bytes, or null. */\nfunction size() {}",
+    "/** Null: there is no limit. */\nreadonly limit: Map<string, number> | null;",
+    "/** See ADR 0001. */\nconst LIMIT = (1 + 2) * 3;",
+    "// Throws QuorumError.\nread();",
+    "const text = `/** Throws QuorumError. */\nfunction read() {}`;",
+  ])("have no finding in %j", (text) => {
+    expect(refusedLines(text)).toEqual([]);
+  });
 });
 
 describe("stored JSON", () => {
