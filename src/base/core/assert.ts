@@ -11,8 +11,8 @@ export class AssertionError extends Error {
 }
 
 /**
- * Throws AssertionError if `condition` is false. That ends the current HTTP request or the round of a background loop,
- * and is logged. Anywhere else it ends the process.
+ * Checks an invariant, and throws AssertionError if `condition` is false. That ends the current HTTP request or the
+ * round of a background loop, and is logged. Anywhere else it ends the process.
  */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);

@@ -23,7 +23,7 @@ export function buildName({ version, commit }: Build): string {
   return `${version}, commit ${commit}`;
 }
 
-/** Such as "wire 12-13, level 1, drive format 3". */
+/** Lists the versions that a build supports, such as "wire 12-13, level 1, drive format 3". */
 export function versionsText({ wire, levels, driveFormat }: Build): string {
   return `wire ${rangeText(wire)}, feature level ${rangeText(levels)}, drive format ${driveFormat}`;
 }

@@ -47,7 +47,7 @@ export async function listQueues(sets: readonly ErasureSet[], prefix: string): P
   };
 }
 
-/** False if no drive of this process has an entry in any queue. Calls no other process. */
+/** Whether a drive of this process may have an entry in any queue. Calls no other process. */
 export async function mayHaveQueuesHere(sets: readonly ErasureSet[]): Promise<boolean> {
   let mayHave = false;
   const call = (drive: Drive): ReturnType<Drive["maintenance"]["queues"]> =>

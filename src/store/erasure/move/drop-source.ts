@@ -16,8 +16,9 @@ import { quorumsOfRemoval } from "../set/quorum.ts";
 import type { LockedKey } from "../write/change-version.ts";
 
 /**
- * `at`: the reading on which `copy` was committed. Throws WriteConflict if the source has changed or was fenced since,
- * and QuorumError.
+ * Removes the source of a version that was copied to another pool. The first argument is the reading on which `copy`
+ * was committed. Throws WriteConflict if the source has changed or was fenced since, and another QuorumError if the
+ * commit fails.
  */
 export async function dropSource(
   { key, located, background }: LockedKey,
