@@ -121,7 +121,10 @@ async function jobOf(call: AdminCall, parameter: string): Promise<JobRecord> {
   return record;
 }
 
-/** The progress and the last failure name keys. Besides the job's own key, only who may list the bucket sees them. */
+/**
+ * Returns a job's record as the caller may see it. The progress and the last failure name keys, so they are hidden
+ * unless the caller started the job or may list the bucket.
+ */
 async function shownTo(call: AdminCall, record: JobRecord): Promise<JobRecord> {
   if (record.accessKey === call.principal.accessKey || (await call.mayList(record.bucket, ""))) return record;
   return { ...record, lastKey: record.lastKey && HIDDEN_KEY, failure: record.failure && HIDDEN_KEY };

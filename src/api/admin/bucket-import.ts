@@ -180,7 +180,10 @@ const IMPORTS: readonly Import[] = [
   },
 ];
 
-/** Throws if the key is missing. An unencrypted bucket still gets the setting, so that it accepts no plain uploads. */
+/**
+ * Imports a bucket's default encryption. Throws KmsKeyNotFound if the KMS or the master key is missing. An unencrypted
+ * bucket still gets the setting, so that it accepts no plain uploads.
+ */
 async function importEncryption(objects: ObjectContext, bucket: string, content: Uint8Array): Promise<void> {
   const { document, keyId } = storedEncryption(parseXmlDocument(content, "ServerSideEncryptionConfiguration"));
   const { kms } = objects.transforms;
@@ -198,7 +201,10 @@ async function importEncryption(objects: ObjectContext, bucket: string, content:
   throw new ObjectError("KmsKeyNotFound", `${problem} ${advice}`);
 }
 
-/** A policy that cannot be imported may contain a Deny, so the bucket is closed before the error is thrown. */
+/**
+ * Parses an imported bucket policy. A policy that cannot be imported may contain a Deny, so the bucket is closed before
+ * the error is thrown.
+ */
 async function parseOrClose(objects: ObjectContext, bucket: string, content: Uint8Array): Promise<Policy> {
   try {
     return importedBucketPolicy(content, bucket);
@@ -264,7 +270,7 @@ function filesByBucket(archive: ReadonlyMap<string, Uint8Array>): ReadonlyMap<st
   return out;
 }
 
-/** Throws unless the caller may also make this setting through S3. */
+/** Checks that the caller may also make this setting without an import. Throws AccessDenied otherwise. */
 function requireOnBucket(call: AdminCall, bucket: Bucket | string, action: Action): void {
   if (isS3Action(action)) {
     call.requireRequest({ action, bucket });
@@ -287,7 +293,7 @@ async function ensureBucket(call: AdminCall, name: string, objectLock: boolean):
   await createBucket(context.node.objects, name, { objectLock, own: new Map() });
 }
 
-/** Returns null if `work` succeeds, otherwise the error's message. */
+/** Runs `work`, and returns the error's message if the work is refused, or null if it succeeds. */
 async function failureOf(work: () => Promise<void>): Promise<string | null> {
   try {
     await work();

@@ -5,6 +5,10 @@ import { setBucketDocument } from "#domain/object/buckets.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
+/**
+ * Returns the bucket that the parameter `bucket` names. Throws InvalidRequest if the parameter is missing, and
+ * NoSuchBucket if the bucket does not exist.
+ */
 export async function bucketNamed(call: AdminCall): Promise<Bucket> {
   const name = call.parameter("bucket");
   const bucket = await call.node.objects.buckets.get(name);

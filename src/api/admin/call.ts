@@ -128,6 +128,7 @@ export class AdminCall {
     return this.request.query.filter(([key]) => key === name).map(([, value]) => value);
   }
 
+  /** Returns a required query parameter. Throws InvalidRequest if the parameter is missing or empty. */
   parameter(name: string): string {
     const value = this.optional(name);
     if (value === "") throw new AdminError("InvalidRequest", `The parameter ${name} is missing.`);
@@ -153,12 +154,12 @@ export class AdminCall {
     return mayDo(this.context.policyTurns, this.principal, { ...what, values }, unlessDenied);
   }
 
-  /** Throws AccessDenied unless the caller `may` do the action now. */
+  /** Checks that the caller `may` do the action now. Throws AccessDenied otherwise. */
   requireNow(action: string, unlessDenied = false, values?: ConditionValues): void {
     if (!this.may(action, unlessDenied, values)) throw new AdminError("AccessDenied", "Access Denied.");
   }
 
-  /** Throws if a policy denies an action that the operation implies, although it needs no Allow for it. */
+  /** Checks an action that the operation implies but needs no Allow for. Throws AccessDenied if a policy denies it. */
   requireNotDenied(action: string): void {
     const { policies, sessionPolicy } = this.principal;
     const question = { action: `admin:${action}`, resource: "", principalNames: [], values: this.values };
@@ -169,24 +170,30 @@ export class AdminCall {
     }
   }
 
-  /** Like `requireNow`, and `confirm` checks it again. */
+  /** Checks an action now, and again at each `confirm`. Throws AccessDenied if the caller may not do the action. */
   require(action: string): void {
     this.requireNow(action);
     this.required.push(action);
   }
 
-  /** Throws unless the caller's key is still valid and has the required actions. Called inside every change. */
+  /**
+   * Checks that the caller's key is still valid and still has the required actions. Throws an AdminError otherwise.
+   * Called inside every change.
+   */
   confirm(): void {
     if (isUnrestricted(this.principal)) return;
     for (const action of this.required) this.requireNow(action);
   }
 
-  /** Throws under `--read-only`. Operations call it if their writes bypass the store, which refuses all others. */
+  /**
+   * Checks that the server accepts writes. Throws ServiceUnavailable under `--read-only`. Operations call it if their
+   * writes bypass the store, which refuses all others.
+   */
   requireWritable(): void {
     if (this.context.server.isReadOnly) throw new AdminError("ServiceUnavailable", "The server is read-only.");
   }
 
-  /** Throws unless the operator lets callers name this server. */
+  /** Checks that the operator allows this URL as a destination. Throws AccessDenied otherwise. */
   requireDestination(url: string): void {
     if (!this.node.destinations.allows(url)) throw new AdminError("AccessDenied", notAllowed(url));
   }
@@ -198,7 +205,7 @@ export class AdminCall {
     return this.context.rightsOf(this.principal, this.request.origin);
   }
 
-  /** Throws unless the caller may send this request to the S3 API. */
+  /** Checks that the caller may send this request to the S3 API. Throws AccessDenied otherwise. */
   requireRequest(request: EqualRequest): void {
     if (isAllowed(this.rights, request)) return;
 
@@ -207,14 +214,20 @@ export class AdminCall {
     throw new AdminError("AccessDenied", `Access Denied: this needs ${action} on ${name}.`);
   }
 
-  /** Throws unless the caller may list the keys with this prefix. For operations that name them. */
+  /**
+   * Checks that the caller may list the keys with this prefix, for operations whose response names keys. Throws
+   * AccessDenied otherwise.
+   */
   requireListing(bucket: Bucket, prefix: string): void {
     if (!mayListVersions(this.rights, bucket, prefix)) {
       throw new AdminError("AccessDenied", `Access Denied: this needs s3:ListBucket on ${bucket.name}.`);
     }
   }
 
-  /** False also if the bucket's settings cannot be read, because its policy may deny it. */
+  /**
+   * Returns whether the caller may list a prefix of the bucket `name`. Returns false if the bucket's settings cannot be
+   * read, because the bucket policy may deny the listing.
+   */
   async mayList(name: string, prefix: string): Promise<boolean> {
     if (this.rights.mayEverything) return true;
 
@@ -247,7 +260,7 @@ export class AdminCall {
     return mayList ? text : HIDDEN_KEY;
   }
 
-  /** False also if the buckets cannot be listed. */
+  /** Returns whether the caller may list the keys of every bucket, or false if the buckets cannot be listed. */
   async mayListAll(): Promise<boolean> {
     if (this.rights.mayEverything) return true;
 
@@ -302,10 +315,12 @@ export class AdminCall {
     return body;
   }
 
+  /** Reads the body as a JSON object. Throws XMinioAdminConfigBadJSON if the body is anything else. */
   async json(bytesMax = PLAIN_BYTES_MAX): Promise<JsonObject> {
     return objectOf(await this.body(bytesMax));
   }
 
+  /** Decrypts the body with the caller's secret key. Throws XMinioAdminConfigBadJSON if decryption fails. */
   async opened(): Promise<Uint8Array> {
     const body = await this.body(SEALED_BYTES_MAX);
     try {
@@ -316,7 +331,10 @@ export class AdminCall {
     }
   }
 
-  /** `restrictions`: as for `fieldsIn`. */
+  /**
+   * Decrypts the body and parses it as a JSON object. Throws XMinioAdminConfigBadJSON if either step fails. See
+   * `fieldsIn` for `restrictions`.
+   */
   async openedJson(restrictions?: readonly string[]): Promise<JsonObject> {
     return objectOf(await this.opened(), restrictions);
   }
@@ -406,7 +424,7 @@ export function fieldsIn(value: unknown, restrictions?: readonly string[]): Json
   });
 }
 
-/** By way of upper case, because Go also takes the long s (U+017F) for an s. */
+/** Folds the case of a field name. It goes by way of upper case, because Go also takes the long s (U+017F) for an s. */
 function folded(name: string): string {
   return name.toUpperCase().toLowerCase();
 }
@@ -416,12 +434,14 @@ function isRestriction(name: string, field: unknown): boolean {
   return field !== null && /polic|statement|expir|status/.test(name);
 }
 
+/** Returns a boolean field, or false if it is absent. Throws XMinioAdminConfigBadJSON for another type. */
 export function flagField(object: JsonObject, name: string): boolean {
   const value = object[name] ?? false;
   if (typeof value !== "boolean") throw new AdminError("XMinioAdminConfigBadJSON", `${name} is not true or false.`);
   return value;
 }
 
+/** Returns a string field, or "" if it is absent. Throws XMinioAdminConfigBadJSON for another type. */
 export function textField(object: JsonObject, name: string): string {
   const value = object[name];
   if (value === undefined || value === null) return "";
@@ -429,6 +449,7 @@ export function textField(object: JsonObject, name: string): string {
   return value;
 }
 
+/** Returns a list of strings, or [] if the field is absent. Throws XMinioAdminConfigBadJSON for another type. */
 export function textsField(object: JsonObject, name: string): string[] {
   const value = object[name] ?? [];
   if (!Array.isArray(value) || !value.every((entry) => typeof entry === "string")) {

@@ -120,7 +120,7 @@ export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply>
   return jsonReply(state, "text/plain; charset=utf-8");
 }
 
-/** `spaces`: shares of the file systems, because `mc` adds them up. */
+/** Describes the drives of a set. `spaces` has each drive's share of its file system, because `mc` adds them up. */
 function drivesOfSet(set: ErasureSet, spaces: Spaces): Drive[] {
   return set.drives.map((drive, position) => {
     const facts = spaces[position] ?? null;
@@ -160,7 +160,10 @@ interface Usage {
   readonly bucketCount: number | null;
 }
 
-/** Without a quorum it reports no buckets, because the list of nodes and drives is needed most then. */
+/**
+ * Returns the total usage and the number of buckets. Without a quorum it reports no buckets, because the list of nodes
+ * and drives is needed most then.
+ */
 async function usageOfAll({ pools }: Node): Promise<Usage> {
   const listed = await bucketNames(pools);
   const names = listed ?? [];

@@ -78,7 +78,7 @@ export async function startRules(call: AdminCall): Promise<AdminReply<"POST life
   return jsonReply(buckets.map(({ name }) => name));
 }
 
-/** The keys that a rule with tags selects tell which tags they have. */
+/** Checks that the caller may read the tags that the rules filter on, because the selected keys reveal their tags. */
 function requireRightToSeeTags(call: AdminCall, bucket: Bucket): void {
   const prefixes = bucket.lifecycle.flatMap(({ filter }) => (filter.tags.length > 0 ? [filter.prefix] : []));
   for (const key of mergedPrefixes(prefixes)) {

@@ -40,7 +40,7 @@ export async function listLostVersions(call: AdminCall): Promise<AdminReply<"GET
   });
 }
 
-/** Null: the version has been deleted or overwritten since it was recorded. */
+/** Describes a lost version. Returns null if the version has been deleted or overwritten since it was recorded. */
 async function describe(call: AdminCall, set: ErasureSet, name: string): Promise<LostVersion | null> {
   const record = await readRecord(set, name).catch(newerOrThrow);
   if (record instanceof NewerDocumentError) {

@@ -177,7 +177,10 @@ function notImplemented(): Promise<AdminReply> {
   throw new AdminError("NotImplemented", "This admin operation is not implemented.");
 }
 
-/** `types` is a set of bits. Clients ask for the progress of a job with its bit alone. */
+/**
+ * Streams the metrics that the parameter `types` selects. `types` is a set of bits. Clients ask for the progress of a
+ * job with its bit alone.
+ */
 function liveMetrics(call: AdminCall): Promise<AdminReply> {
   if (call.optional("types") === "16") return resyncMetrics(call);
   if (call.optional("types") === BATCH_METRICS) return batchMetrics(call);

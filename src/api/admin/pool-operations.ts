@@ -66,7 +66,10 @@ async function shownMove(call: AdminCall, move: MoveFacts): Promise<MoveFacts> {
   };
 }
 
-/** An obstacle names a key as `bucket/key` in a JSON string. The rest of it tells the operator what to do. */
+/**
+ * Hides the keys in an obstacle that the caller may not list. An obstacle names a key as `bucket/key` in a JSON string.
+ * The rest of it tells the operator what to do.
+ */
 async function shownObstacle(call: AdminCall, obstacle: string): Promise<string> {
   let shown = "";
   for (const [i, part] of obstacle.split(JSON_STRING).entries()) {
@@ -76,7 +79,10 @@ async function shownObstacle(call: AdminCall, obstacle: string): Promise<string>
   return shown;
 }
 
-/** `leave-quarantine` is sherd's own parameter, and may be given to a drain that is running. */
+/**
+ * Starts to drain the named pools. `leave-quarantine` is sherd's own parameter, and may be given to a drain that is
+ * running.
+ */
 export function startDecommission(call: AdminCall): Promise<AdminReply> {
   const leavesQuarantine = call.optional("leave-quarantine") === "true";
   return order(call, (operator) => call.context.moves.drain(poolsNamed(call), operator, leavesQuarantine));
@@ -88,7 +94,10 @@ export function cancelDecommission(call: AdminCall): Promise<AdminReply> {
   });
 }
 
-/** `bytes`: per second and set; 0 = no limit; "default" = as each node is configured. */
+/**
+ * Limits the speed of moves between pools. The parameter `bytes` is per second and set. 0 removes the limit, and
+ * "default" restores each node's own setting.
+ */
 export function setMoveBandwidth(call: AdminCall): Promise<AdminReply> {
   call.require(call.may("Rebalance") ? "Rebalance" : "Decommission");
 
@@ -134,7 +143,7 @@ export async function rebalanceStatus(call: AdminCall): Promise<AdminReply> {
   return jsonReply({ ID: rebalance.id, stoppedAt: timeText(rebalance.stoppedMs), pools });
 }
 
-/** Go's Duration has 63 bits. */
+/** Converts ms to ns, capped so that the result fits the 63 bits of Go's Duration. */
 function nanoseconds(ms: number): number {
   return Math.min(2 ** 62, Math.max(0, Math.round(ms)) * NS_PER_MS);
 }
@@ -156,7 +165,10 @@ function requireRightToSee(call: AdminCall, ...others: readonly string[]): void 
   if (!others.some((action) => call.may(action))) call.requireNow("ServerInfo");
 }
 
-/** An argument may itself contain commas, so the whole parameter is tried first. */
+/**
+ * Returns the pools in the comma-separated parameter `pool`. An argument may itself contain commas, so the whole
+ * parameter is tried first.
+ */
 function poolsNamed(call: AdminCall): Pool[] {
   const names = call.parameter("pool");
   const isOne = call.node.pools.options.pools.some(({ argument }) => argument === names);
@@ -173,7 +185,10 @@ function poolNamed(call: AdminCall, name: string): Pool {
   throw new AdminError("XMinioAdminInvalidArgument", `There is no pool ${name}. The pools are: ${known}`);
 }
 
-/** `mc` computes the rate of a drain from `startSize` and `currentSize`, which are free bytes. */
+/**
+ * Returns a pool's status in MinIO's form. `mc` computes the rate of a drain from `startSize` and `currentSize`, which
+ * are free bytes.
+ */
 function poolStatusOf({ context }: AdminCall, facts: PoolMoveFacts): Record<string, unknown> {
   const { index, argument, changedMs, totalBytes, freeBytes, drain } = facts;
   const started = entryOf(context.node.pools.layout.current, context.node.pools.options.pools[index] as Pool)?.drain;
@@ -204,7 +219,7 @@ function poolStatusOf({ context }: AdminCall, facts: PoolMoveFacts): Record<stri
   };
 }
 
-/** Null: Go's zero time. */
+/** Formats a time in ms since 1970 as RFC 3339. Null becomes Go's zero time. */
 function timeText(ms: number | null): string {
   return formatRfc3339(ms === null ? GO_ZERO_TIME : BigInt(Math.round(ms)) * BigInt(NS_PER_MS));
 }

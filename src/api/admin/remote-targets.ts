@@ -48,7 +48,10 @@ async function changeTargets(
   });
 }
 
-/** A new destination, or one with other credentials, gets the bucket's objects. That needs the right to read them. */
+/**
+ * Checks that the caller may send the bucket to this target. A new destination, or one with other credentials, gets the
+ * bucket's objects. That needs the right to read them.
+ */
 async function requireRightsForTarget(
   call: AdminCall,
   bucket: Bucket,
@@ -342,7 +345,7 @@ function fieldsOf(requested: JsonObject) {
   };
 }
 
-/** Throws if there is another target with the same endpoint, as in MinIO. */
+/** Checks that no other target has the same endpoint, as MinIO does. Throws an AdminError otherwise. */
 function requireUniqueEndpoint(targets: readonly StoredTarget[], target: StoredTarget, arn: string): void {
   if (targets.some((known) => known["arn"] !== arn && known["endpoint"] === target["endpoint"])) {
     const explanation = "The remote target already exists: each target of a bucket needs an address of its own";
@@ -350,7 +353,7 @@ function requireUniqueEndpoint(targets: readonly StoredTarget[], target: StoredT
   }
 }
 
-/** Throws if the target is the bucket itself. */
+/** Checks that the target is not the bucket itself. Throws XMinioAdminRemoteIdenticalToSource otherwise. */
 function requireOtherBucket(call: AdminCall, bucket: Bucket, target: StoredTarget): void {
   const port = (address: string): string => /:(\d+)$/.exec(address)?.[1] ?? "";
   const host = (address: string): string => address.replace(/:\d+$/, "").toLowerCase();

@@ -13,7 +13,7 @@ import { type AdminCall, type AdminReply, HIDDEN_KEY, jsonReply, linesReply, typ
 /** A target that hangs delays the report of each of its buckets by the timeout of a probe. */
 const BUCKETS_AT_ONCE = 32;
 
-/** `mc replicate backlog`. It shows no reasons; `reason` and `arn` are for other clients. */
+/** Streams the backlog for `mc replicate backlog`. `mc` shows no reasons; `reason` and `arn` are for other clients. */
 export function listRecentBacklog(call: AdminCall): Promise<AdminReply> {
   return lines(call, false, ({ key, versionId, arn, failure }, bucket) => ({
     nodeName: call.context.server.endpoint,
@@ -26,7 +26,7 @@ export function listRecentBacklog(call: AdminCall): Promise<AdminReply> {
   }));
 }
 
-/** `mc replicate backlog --full`. */
+/** Streams the backlog with the status of each version, for `mc replicate backlog --full`. */
 export function listFullBacklog(call: AdminCall): Promise<AdminReply<"POST replication/diff">> {
   return lines(call, false, ({ key, versionId, dueNs, arn, version, failure }) => {
     const status = failure === null ? "PENDING" : "FAILED";
@@ -43,7 +43,7 @@ export function listFullBacklog(call: AdminCall): Promise<AdminReply<"POST repli
   });
 }
 
-/** `sherd replicate failed`. */
+/** Streams the versions whose replication has failed, for `sherd replicate failed`. */
 export function listFailedVersions(call: AdminCall): Promise<AdminReply<"GET replication/failed">> {
   return lines(call, true, ({ key, versionId, arn, version, failure }) => ({
     key,
@@ -60,12 +60,15 @@ function kindOf({ isPurged, isDeleteMarker }: BacklogEntry["version"]): string {
   return isDeleteMarker ? "delete marker" : "version";
 }
 
-/** `sherd replicate retry`. */
+/** Queues the failed versions again and responds with their number, for `sherd replicate retry`. */
 export async function retryFailedVersions(call: AdminCall): Promise<AdminReply<"POST replication/retry">> {
   return jsonReply({ queued: await retryFailed(call.context.replicator, await filterOf(call)) });
 }
 
-/** `sherd replicate status`: a line for each target of the named bucket, or of all. The last line has `isDone`. */
+/**
+ * Streams a line for each target of the named bucket, or of all buckets, for `sherd replicate status`. The last line
+ * has `isDone`.
+ */
 export async function replicationStatus(call: AdminCall): Promise<AdminReply> {
   const { buckets } = call.node.objects;
   const { replicator } = call.context;

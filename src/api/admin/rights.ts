@@ -25,16 +25,23 @@ function requireRight(call: AdminCall, right: Right): void {
   }
 }
 
+/** Checks that the caller has every permission. Throws AccessDenied otherwise. */
 export function requireEverything(call: AdminCall): void {
   requireRight(call, ALL);
 }
 
-/** Requires the permissions in a policy document. */
+/**
+ * Requires the permissions in a policy document. Throws AccessDenied if the caller lacks any, and PolicyError if the
+ * document is invalid.
+ */
 export function requireRightsInDocument(call: AdminCall, document: JsonObject): void {
   requireRight(call, parsePolicy(JSON.stringify(document)).statements);
 }
 
-/** Requires the permissions in the named policies. Names without a policy are skipped. */
+/**
+ * Requires the permissions in the named policies. Names without a policy are skipped. Throws AccessDenied if the caller
+ * lacks a permission.
+ */
 export function requireRightsInPolicies(call: AdminCall, names: readonly string[]): void {
   const policies = call.context.iam.known.policiesNamed([...new Set(names)]);
   const statements = policies.flatMap((policy) => policy.statements);
@@ -55,7 +62,10 @@ export function holderOf(key: StoredIdentity): Holder {
   return { user: key.parentUser, groups: key.groups, claims: claimsOf(key) };
 }
 
-/** Requires all permissions of a holder, including those that a disabled holder would have. */
+/**
+ * Requires all permissions of a holder, including those that a disabled holder would have. Throws AccessDenied if the
+ * caller lacks any.
+ */
 export function requireRightsOf(call: AdminCall, { user, groups = [], claims = {} }: Holder): void {
   const { iam } = call.context;
   if (user === iam.options.root.accessKey) requireRight(call, "root");
@@ -64,7 +74,7 @@ export function requireRightsOf(call: AdminCall, { user, groups = [], claims = {
 
 /**
  * Requires the permissions in which keys of the caller's own user may exceed the caller. That happens only with OpenID,
- * where each role and each token gives its own policies.
+ * where each role and each token gives its own policies. Throws AccessDenied if the caller lacks a permission.
  */
 export function requireRightsInOwnKeys(call: AdminCall, keys: readonly StoredIdentity[]): void {
   if (!call.principal.claims.has("jwt:sub")) return;
@@ -119,7 +129,10 @@ export function requireRightsToActAs(call: AdminCall, holder: Holder, granted: B
  */
 export type BucketStatements = readonly (readonly Statement[])[] | null;
 
-/** Reads the policies of all buckets. That takes long with many, so it is done before the change that needs them. */
+/**
+ * Reads the policies of all buckets. That takes long with many, so it is done before the change that needs them. Throws
+ * if the settings of a bucket cannot be read.
+ */
 export async function bucketStatements(call: AdminCall): Promise<BucketStatements> {
   if (mayGrant(call.principal, ALL)) return null;
 
@@ -205,7 +218,7 @@ export function requireRightsToRevoke(call: AdminCall, user: string, sessions: r
 
 /**
  * Requires the permissions of a group, those that bucket policies give to it, and all permissions of the members who
- * join or leave it.
+ * join or leave it. Throws AccessDenied if the caller lacks any.
  */
 export function requireGroupRights(
   call: AdminCall,

@@ -190,7 +190,10 @@ function namedIn(call: AdminCall, tiers: ReadonlyMap<string, TierConfig>): Backe
   return backend;
 }
 
-/** Rules can name a tier before it exists, for example after a takeover. The new tier would get their objects. */
+/**
+ * Checks that the caller may read the objects that existing rules would move to a new tier. Rules can name a tier
+ * before it exists, for example after a takeover. The new tier would get their objects.
+ */
 async function requireRightsToFill(call: AdminCall, name: string): Promise<void> {
   if (call.rights.mayEverything) return;
 

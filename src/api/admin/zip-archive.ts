@@ -18,6 +18,7 @@ export function zipped(files: ReadonlyMap<string, Uint8Array | string>): Uint8Ar
   return zipSync(Object.fromEntries(entries) as Record<string, Uint8Array>, { level: 0 });
 }
 
+/** Returns the files of a zip archive by name. Throws InvalidRequest if the archive is damaged or too large. */
 export function unzipped(archive: Uint8Array): ReadonlyMap<string, Uint8Array> {
   try {
     return unzip(archive, LIMITS);

@@ -50,7 +50,10 @@ function isStsForm({ method, rawPath, headers }: HttpRequest): boolean {
   return method === "POST" && rawPath === "/" && isForm;
 }
 
-/** PostObject. Its signature is in the body, so the S3 handler checks that there is one. */
+/**
+ * Returns whether the request is a PostObject. Its signature is in the body, so the S3 handler checks that there is
+ * one.
+ */
 function isUploadForm({ method, rawPath, rawQuery, headers }: HttpRequest): boolean {
   const isForm = (headers.get("content-type") ?? "").startsWith("multipart/form-data;");
   return method === "POST" && /^\/[a-z0-9][a-z0-9.-]+$/.test(rawPath) && rawQuery === "" && isForm;
@@ -100,8 +103,9 @@ class InertResponder extends ForwardingResponder {
 }
 
 /**
- * An object's own type is withheld if it is a script or a stylesheet: the application's policy trusts its origin, so an
- * uploaded script must not be loadable from there.
+ * Rewrites response headers so that a browser does not run the content. An object's own type is withheld if it is a
+ * script or a stylesheet: the application's policy trusts its origin, so an uploaded script must not be loadable from
+ * there.
  */
 function inert(headers: HeaderList): HeaderList {
   const kept = headers.flatMap(([name, value]): HeaderList => {

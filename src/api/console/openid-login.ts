@@ -89,7 +89,10 @@ export class OpenIdLogin {
     return config;
   }
 
-  /** Anyone can ask for this. Without a limit, a stranger could flood the provider in the name of this client. */
+  /**
+   * Requests tokens from the provider, with a rate limit because anyone can trigger the request. Without a limit, a
+   * stranger could flood the provider in the name of this client.
+   */
   private async grant({ request }: HttpExchange, { name }: OpenIdConfig, form: Record<string, string>) {
     const attempt = this.limiter.begin(JSON.stringify(form), request.remoteAddress);
     if (attempt === null) throw new ConsoleError("Throttling", "Too many failed attempts. Try again in a minute.");

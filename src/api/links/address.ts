@@ -17,7 +17,7 @@ export interface Address {
   readonly base: string;
 }
 
-/** `rawPath` begins with LINK_PATH. Never throws. */
+/** Parses the URL of a short link. `rawPath` begins with LINK_PATH. Never throws. */
 export function addressOf(rawPath: string, rawQuery: string): Address {
   const [id = "", ...segments] = rawPath.slice(LINK_PATH.length).split("/");
   const query = new URLSearchParams(rawQuery);

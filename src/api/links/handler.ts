@@ -65,7 +65,10 @@ export async function serveLink(exchange: HttpExchange, options: LinkOptions): P
   await new LinkVisit(exchange, address, signer, options.s3).serve();
 }
 
-/** Null if there is no such link, or it has ended. Throws if the identities or the bucket cannot be read. */
+/**
+ * Returns the identity that signs a link's requests, or null if the link is unknown or has ended. Throws if the
+ * identities or the bucket cannot be read.
+ */
 async function signerOf(accessKey: string, options: LinkOptions): Promise<Signer | null> {
   const found = options.identities.find(accessKey);
   const link = found?.shortLink;

@@ -142,12 +142,14 @@ function shown(name: string): string {
   return escapeXml(withVisibleControls(name));
 }
 
-/** For example "3 Mar 2027". */
+/** Formats a date in UTC, such as "3 Mar 2027". */
 function dayOf(timeMs: number): string {
   return new Date(timeMs).toUTCString().slice(5, 16).replace(/^0/, "");
 }
 
-/** The empty icon keeps browsers from asking the S3 port for a bucket named favicon.ico. */
+/**
+ * Wraps content in an HTML page. The empty icon keeps browsers from asking the S3 port for a bucket named favicon.ico.
+ */
 function page(title: string, content: string): string {
   return `<!doctype html>
 <html lang="en">

@@ -95,7 +95,10 @@ export class FileResponder extends ForwardingResponder {
   }
 }
 
-/** The first form is for `curl -OJ`, which does not know the second. */
+/**
+ * Returns the file name parameters of Content-Disposition. The first form is for `curl -OJ`, which does not know the
+ * second.
+ */
 function fileNameParameters(name: string): string {
   return `filename="${name.replace(/[^\w .,()+=@-]/g, "_")}"; filename*=UTF-8''${encodeS3(name, false)}`;
 }

@@ -57,7 +57,10 @@ export class LinkVisit {
     return isPage ? this.showFile() : this.sendFile();
   }
 
-  /** Keys are never normalized, so no path leads out of the prefix. The key's policy would refuse it too. */
+  /**
+   * The key that the visitor asks for. Keys are never normalized, so no path leads out of the prefix. The key's policy
+   * would refuse it too.
+   */
   private get key(): string {
     return this.signer.link.key + this.path;
   }
@@ -175,7 +178,10 @@ export class LinkVisit {
     return hrefOf(this.address, sharedName(link), link.isFolder ? path : null, parameter);
   }
 
-  /** If the shared thing itself is refused, its maker has lost the right to it, or it is gone. */
+  /**
+   * Returns the notice that a visitor sees for an HTTP error status. If the shared thing itself is refused, its maker
+   * has lost the right to it, or it is gone.
+   */
   private noticeOf(status: number): Notice {
     if (status >= 500 || status === 429) return UNAVAILABLE;
     return this.path === "" && (status === 403 || status === 404) ? ENDED : NOT_THERE;

@@ -528,7 +528,10 @@ function replica(name: string, method: string, run: Parameters<typeof replicated
   return op(name, method, "object", replicated(run), { action: "s3:ReplicateObject", rights: toReplicate, ...columns });
 }
 
-/** A request with another sub-resource, such as the abort of an upload, is an ordinary one. */
+/**
+ * Finds the operation for a replicated request. A request with another sub-resource, such as the abort of an upload, is
+ * an ordinary one.
+ */
 function replicatedOperation(
   method: string,
   query: ReadonlyMap<string, string>,

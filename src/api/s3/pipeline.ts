@@ -304,8 +304,9 @@ function isAdmitted(operation: Operation, call: Call): boolean {
 }
 
 /**
- * Throws unless the caller is authorized and the bucket exists. Runs before the body is read. Returns null, or a
- * special context for the handler if root rescues the objects of a bucket whose settings cannot be read.
+ * Checks that the caller is authorized and that the bucket exists, and throws otherwise. Runs before the body is read.
+ * Returns null, or a special context for the handler if root rescues the objects of a bucket whose settings cannot be
+ * read.
  */
 async function admit(operation: Operation, call: RequestCall): Promise<ObjectContext | null> {
   await (call.permit?.runChecks() ?? authorize(operation, call));
@@ -381,7 +382,10 @@ function placeOf(rawPath: string, host: string, { domains, websiteDomains }: Add
   return { bucket, key, hostBucket: "", isSite: false };
 }
 
-/** Throws if the request is another server's. There `/a` and `a` are two keys, and one would replace the other here. */
+/**
+ * Removes the leading slashes of the key. Throws InvalidArgument if the key would be empty, or if the request comes
+ * from another server. On that server `/a` and `a` are two keys, and one would replace the other here.
+ */
 function withSlashesDropped(place: RequestAddress, { headers }: HttpRequest): RequestAddress {
   if (!place.key.startsWith("/")) return place;
 
@@ -433,7 +437,7 @@ function requireOnce({ headers }: HttpRequest): void {
   }
 }
 
-/** Throws if the body is sent in signed or unsigned chunks (`STREAMING-…`) and the operation is not an upload. */
+/** Refuses, with InvalidRequest, a body in chunks (`STREAMING-…`) unless the operation is an upload. */
 function requireStreamingFits(operation: Operation | null, identity: Identity): void {
   if (identity.payload.kind === "chunked" && operation?.streams !== true) {
     throw new WireError("InvalidRequest", "The value of x-amz-content-sha256 header is invalid.");

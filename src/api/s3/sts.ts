@@ -171,7 +171,10 @@ async function run(
   return { action, result };
 }
 
-/** A second `Policy`, a `policy` or AWS's `PolicyArns` would be dropped, and the session be unrestricted. */
+/**
+ * Refuses policy parameters that would have no effect. A second `Policy`, a `policy` or AWS's `PolicyArns` would be
+ * dropped, and the session be unrestricted.
+ */
 function refuseIgnoredPolicies(fields: readonly (readonly [string, string])[], form: Form): void {
   for (const [name, value] of fields) {
     const isUsed = name === "Policy" && value === form.get(name);

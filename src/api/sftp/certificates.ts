@@ -92,7 +92,10 @@ export class Authorities {
   /** By the base64 of the key. */
   private readonly keys = new Map<string, PublicKey>();
 
-  /** `text` has one public key on each line, as in a `.pub` file. Throws if one cannot be read, or there is none. */
+  /**
+   * Parses the public keys of the trusted authorities, one on each line as in a `.pub` file. Throws if a key cannot be
+   * read, or if there is none.
+   */
   constructor(text: string) {
     for (const line of text.split("\n").map((one) => one.trim())) {
       if (line === "" || line.startsWith("#")) continue;

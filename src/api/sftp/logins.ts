@@ -10,8 +10,9 @@ import type { Login } from "./messages.ts";
 const LDAP_SESSION = { duration: "86400", policy: "", tokenRevokeType: "sftp" };
 
 /**
- * As in MinIO, a name that ends with `=ldap` or `=svc` selects the LDAP server or the access keys. Otherwise an access
- * key of that name comes first. Returns null if the login is refused. Throws IamError and StsError.
+ * Authenticates an SFTP login, and returns the credentials for the session's S3 requests. As in MinIO, a name that ends
+ * with `=ldap` or `=svc` selects the LDAP server or the access keys. Otherwise an access key of that name comes first.
+ * Returns null if the login is refused. Throws IamError and StsError.
  */
 export async function logIn(
   deps: StsDeps & { readonly authorities: Authorities | null },
@@ -46,7 +47,7 @@ export async function logIn(
   return { accessKey: name, secretKey: found.secretKey, sessionToken: "" };
 }
 
-/** Throws StsError if the login is refused. */
+/** Logs in at the LDAP server, and returns temporary credentials. Throws StsError if the login is refused. */
 async function logInWithLdap(
   deps: StsDeps,
   from: { readonly name: string; readonly password: string; readonly address: string },

@@ -40,7 +40,7 @@ export function pathOf(text: string): Path {
 export class ObjectTree {
   constructor(private readonly client: RemoteClient) {}
 
-  /** Returns null if there is no object with this key. */
+  /** Describes the object at a path, or returns null if there is no such object. */
   async file(path: Path): Promise<File | null> {
     if (path.key === "") return null;
 
@@ -53,7 +53,10 @@ export class ObjectTree {
     return { name: path.key, isDirectory: false, sizeBytes, modTimeMs, etag, encryption: encryptionHeadersOf(headers) };
   }
 
-  /** An object hides a directory of the same name. */
+  /**
+   * Describes the file or directory at a path, and throws if neither is found. An object hides a directory of the same
+   * name.
+   */
   async stat(path: Path): Promise<TreeEntry> {
     let denial: unknown = null;
     const unlessDenied = (error: unknown): null => {
@@ -140,7 +143,7 @@ export class ObjectTree {
     await this.client.call({ method: "DELETE", ...resource });
   }
 
-  /** Throws unless the path is an object. */
+  /** Describes the object at a path. Throws SftpError if the path is a directory or does not exist. */
   async requireFile(path: Path): Promise<File> {
     const file = await this.file(path);
     if (file !== null) return file;

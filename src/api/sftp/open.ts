@@ -14,7 +14,10 @@ export interface SftpSettings extends Pick<SftpOptions["listen"], "address" | "a
   readonly allowsPasswords: boolean;
 }
 
-/** Returns null unless `--sftp` is given. Throws SftpStartError if a key or the address cannot be used. */
+/**
+ * Starts the SFTP service. Returns null unless `--sftp` is given. Throws SftpStartError if a key or the address cannot
+ * be used.
+ */
 export async function startSftp(
   { clock, log, gatewayToken, stops }: Pick<Node, "clock" | "log" | "gatewayToken" | "stops">,
   { sftp, region }: { readonly sftp: SftpSettings | null; readonly region: string },

@@ -61,7 +61,7 @@ export class Session implements SftpHandler {
     }
   }
 
-  /** Files that were not closed are not stored. */
+  /** Ends the session. Files that were not closed are not stored. */
   async close(): Promise<void> {
     const uploads = [...this.handles.values()].flatMap((opened) => ("upload" in opened ? opened.upload : []));
     await Promise.all(uploads.map((upload) => upload.abort()));
@@ -172,7 +172,7 @@ export class Session implements SftpHandler {
     return new Upload(this.client, { ...path, isExclusive: has("exclusive"), keptBytes }, this.memory);
   }
 
-  /** Some clients check a file before they close it. */
+  /** Describes the open upload at a path, if there is one. Some clients check a file before they close it. */
   private beingWritten({ bucket, key }: Path): TreeEntry | null {
     for (const opened of this.handles.values()) {
       if (!("upload" in opened)) continue;
@@ -233,7 +233,7 @@ function attributesOf({ isDirectory, sizeBytes, modTimeMs }: TreeEntry): Attribu
   return { mode: isDirectory ? 0o40755 : 0o100644, size: sizeBytes, uid: 0, gid: 0, atime: mtime, mtime };
 }
 
-/** `longname` is the line that `ls -l` prints. */
+/** Converts an entry for a directory listing. `longname` is the line that `ls -l` prints. */
 function nameOf(entry: TreeEntry): Name {
   const [, day, month, year] = new Date(entry.modTimeMs).toUTCString().split(" ");
   const mode = entry.isDirectory ? "drwxr-xr-x" : "-rw-r--r--";

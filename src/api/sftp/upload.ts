@@ -55,7 +55,10 @@ export class Upload {
     this.keptBytes = target.keptBytes;
   }
 
-  /** After a failure every later call fails too, so that a file with a hole is never stored. */
+  /**
+   * Buffers data, and uploads a part when enough has arrived. After a failure every later call fails too, so that a
+   * file with a hole is never stored.
+   */
   async write(offset: number, data: Buffer): Promise<void> {
     if (this.failure !== null) throw this.failure;
 
@@ -72,7 +75,7 @@ export class Upload {
     }
   }
 
-  /** The client sets the file's size, before or after its writes. */
+  /** Records the file size that the client sets, before or after its writes. */
   truncate(sizeBytes: number): void {
     this.declaredBytes = sizeBytes === 0 && this.sizeBytes === 0 ? null : sizeBytes;
     this.keptBytes = null;

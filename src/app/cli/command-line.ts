@@ -60,7 +60,10 @@ function unknownCommand(name: string, positional: readonly string[]): UsageError
   return new UsageError(`unknown command "${name}"; ${nearestOrHelp(`"${name}"`, known, "sherd --help")}`);
 }
 
-/** As in MinIO, a flag may stand before its command. So the command is asked later whether it has the flag. */
+/**
+ * Looks up a flag of any command, and throws UsageError for an unknown flag. As in MinIO, a flag may stand before its
+ * command. So the command is asked later whether it has the flag.
+ */
 function flagOf(typed: string): Flag<string> {
   const bare = typed.replace(/^--?/, "");
   const name = LETTERS.get(bare) ?? bare;
@@ -92,7 +95,7 @@ function settingsIn(given: Flags): GivenFlags {
   return { flags, ignored };
 }
 
-/** `isOwn` picks flags of the table FLAGS. */
+/** Returns the given flags that `isOwn` picks from the table FLAGS. Throws UsageError for an invalid switch. */
 function ownFlagsIn(given: Flags, isOwn: (flag: string) => boolean): OnDrives["flags"] {
   const flags = new Map([...given].filter(([flag]) => isOwn(flag))) as OnDrives["flags"];
   refuseOddSwitches(flags);
@@ -120,7 +123,10 @@ function helpFor(positional: readonly string[]): string {
   return shortHelp();
 }
 
-/** A command that ignored the flag of another would do what was not asked: `sherd pool drain --dry-run` would drain. */
+/**
+ * Refuses flags that the command does not have. A command that ignored the flag of another would do what was not asked:
+ * `sherd pool drain --dry-run` would drain.
+ */
 function refuseForeignFlags(name: CommandName, flags: Flags): void {
   const { flags: own, remote }: CommandRow = COMMANDS[name];
   const isShared = (flag: string): boolean =>

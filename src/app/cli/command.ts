@@ -33,7 +33,7 @@ const ON_A_NODE = {
   "drive repair": "pass the damaged drive's local directory",
 } as const;
 
-/** Throws EndpointsError if the command line names drives of several nodes. */
+/** Checks that all endpoints are local directories. Throws EndpointsError if an endpoint is a URL. */
 export function refuseNodes(name: keyof typeof ON_A_NODE, endpoints: readonly string[]): void {
   const url = endpoints.find(isUrl);
   if (url === undefined) return;

@@ -54,7 +54,10 @@ interface Planned {
   readonly view: NodeView;
 }
 
-/** Throws EndpointsError and StorageClassError, as a start would. */
+/**
+ * Describes the resize that the arguments imply, without changing the drives. Throws EndpointsError and
+ * StorageClassError, as a start would.
+ */
 export async function planResize(
   options: ServerOptions,
   endpoints: readonly string[],
@@ -92,7 +95,7 @@ export async function formattedDrivesOf(
   return formattedSlots(view);
 }
 
-/** Without `--node` any host may be this one. */
+/** Finds the shape of the store and surveys this node's drives. Without `--node`, any host may be this node. */
 async function readNode(
   options: ServerOptions,
   endpoints: readonly string[],
@@ -187,7 +190,7 @@ function takeoverNote(old: readonly string[], view: NodeView): string[] {
   return [`sherd has not served these drives yet. Check the takeover too: sherd plan ${old.map(shellWord).join(" ")}`];
 }
 
-/** `bandwidth`: bytes per second for each set; 0 = no limit. */
+/** Formats the estimates of a resize. `bandwidth` is in bytes per second for each set, and 0 means no limit. */
 function estimateLines({ obstacles, moved, room }: Assessment, bandwidth: number): string[] {
   if (moved === null) return obstacles.length > 0 ? [] : ["For estimates, run this on a node that has old drives"];
 
@@ -231,7 +234,10 @@ function waitLines({ obstacles, moved, deleteBytes }: Assessment, staleUploadMs:
   return waits.length === 0 ? [] : ["The resize would wait for:", ...waits.map((wait) => `  ${wait}`)];
 }
 
-/** `sherd pool limit` takes precedence over the setting. One node of a cluster can rarely read what it has stored. */
+/**
+ * Returns the mover's limit in bytes per second. `sherd pool limit` takes precedence over the setting. One node of a
+ * cluster can rarely read what it has stored.
+ */
 function bandwidthOf(view: NodeView): number {
   const report = peekReport(formattedSlots(view), { codec: view.codec, files: driveFiles });
   return report?.layout?.bandwidth ?? view.options.moveBytesPerSecond;

@@ -15,7 +15,10 @@ type Parsed<Route extends string> = NonNullable<ResponseOf<Route>>;
 export class AdminApi {
   readonly server: Connection;
 
-  /** `timeoutMs`: how long `send` waits for a response. Default: the timeout of RemoteClient. */
+  /**
+   * Creates a client for the admin API of the operand's server. `timeoutMs` is how long `send` waits for a response, by
+   * default the timeout of RemoteClient. Throws ClientError if the operand names no alias.
+   */
   constructor(
     call: Call,
     operand = call.operand(0),
@@ -56,7 +59,7 @@ export class AdminApi {
     yield* jsonLines(response.body, { parse: (value) => value as ResponseOf<`${M} ${P}`> });
   }
 
-  /** Loaded on demand, so that other commands start without the codec. */
+  /** Loads the encryption of admin calls on demand, so that other commands start without the codec. */
   private async envelope(): Promise<PasswordEnvelope> {
     const { loadCodec } = await import("#base/codec/native.ts");
     const { PasswordEnvelope } = await import("#domain/iam/password-envelope.ts");
@@ -70,7 +73,10 @@ export function adminRequest(method: Method, operation: string, query: Query = {
   return { method, path: `/minio/admin/v3/${operation}`, query, headers, body };
 }
 
-/** The shape is not checked: the client only prints what it gets. Go writes an empty list as null. */
+/**
+ * Parses a JSON response, and throws ClientError if that fails. The shape is not checked: the client only prints what
+ * it gets. Go writes an empty list as null.
+ */
 export function parsed<Route extends string>({ body }: Pick<WholeResponse, "body">): Parsed<Route> {
   const text = body.toString().trim();
   return jsonIn(text === "null" ? "[]" : text, "the server's response") as Parsed<Route>;

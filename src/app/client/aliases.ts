@@ -25,7 +25,10 @@ const MC_HOST = /^(https?:\/\/)(?:([^:]*):([^:]*)(?::(.*))?@)?([^@]+)$/s;
 /** Exists without being set. */
 export const LOCAL = { url: "http://localhost:9000", accessKey: "", secretKey: "", api: "S3v4", path: "auto" } as const;
 
-/** Aliases are saved in the first. `sherd` also finds those of `mcli`, as distributions call the client. */
+/**
+ * Returns the folders that may have aliases. Aliases are saved in the first. `sherd` also finds those of `mcli`, as
+ * distributions call the client.
+ */
 export function configFolders(call: Call): [string, ...string[]] {
   const { program, shell } = call;
   const given = call.text("config-dir") || shell.env["MC_CONFIG_DIR"];
@@ -44,7 +47,10 @@ export function findAlias(call: Call, name: string): FoundAlias | undefined {
   return findSetAlias(call, name) ?? (name === "local" ? { ...LOCAL, source: 'the alias "local"' } : undefined);
 }
 
-/** A variable comes first, and then no file is read. Throws ClientError, which repeats no secret. */
+/**
+ * Looks up an alias in its MC_HOST_ variable, or else in the configuration files. Throws ClientError, which repeats no
+ * secret, if the variable or a file is invalid.
+ */
 export function findSetAlias(call: Call, name: string): FoundAlias | undefined {
   const variable = `MC_HOST_${name}`;
   const value = call.shell.env[variable];
@@ -64,11 +70,15 @@ export function aliasInUrl(source: string, value: string): FoundAlias {
   return { url: `${scheme}${host}`, accessKey, secretKey, sessionToken, source };
 }
 
+/** Returns `local` and the aliases in the configuration file. Throws ClientError if the file cannot be read. */
 export function savedAliases(call: Call): Map<string, Alias> {
   return new Map([["local", LOCAL], ...Object.entries(readConfig(configPath(call)).aliases)]);
 }
 
-/** Null removes the alias. Fields that this client does not know are kept. */
+/**
+ * Saves an alias, or removes it if `alias` is null. Fields that this client does not know are kept. Throws ClientError
+ * if the configuration file cannot be read or written.
+ */
 export async function saveAlias(call: Call, name: string, alias: Alias | null): Promise<void> {
   const path = configPath(call);
   const config = readConfig(path);

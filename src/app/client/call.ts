@@ -55,7 +55,7 @@ export class Call {
     return this.shell.columns !== null && !this.has("quiet") && !this.has("json");
   }
 
-  /** Empty if an optional operand is missing. */
+  /** Returns an operand, or "" if an optional operand is missing. */
   operand(index: number): string {
     return this.operands[index] ?? "";
   }
@@ -74,7 +74,7 @@ export class Call {
     return this.flags.get(flag) ?? [];
   }
 
-  /** Throws UsageError if the flag is missing. */
+  /** Returns the value of a required flag. Throws UsageError if the flag is missing. */
   required(flag: FlagName): string {
     const text = this.text(flag);
     if (!text) throw new UsageError(`this command needs --${flag}`);
@@ -135,7 +135,10 @@ export class Call {
     };
   }
 
-  /** Reads a small document. `-` is standard input. */
+  /**
+   * Reads a small document. `-` is standard input. Throws ClientError if the document is missing, unreadable or too
+   * large.
+   */
   async document(path: string): Promise<string> {
     if (path !== "-" && path !== "/dev/stdin") {
       const file = readSettingFile(path);
@@ -187,7 +190,10 @@ export class Call {
     await this.print([JSON.stringify({ status: "error", error: { message, cause, type: "error" } })]);
   }
 
-  /** Does one of several things. If it fails, that is reported and the command goes on. */
+  /**
+   * Does one of several things. If it fails, that is reported and the command goes on. Throws if the command is
+   * interrupted.
+   */
   async attempt(subject: string, work: () => Promise<void>): Promise<void> {
     // Work on files does not watch the signal.
     this.shell.signal.throwIfAborted();
@@ -216,7 +222,9 @@ export class Call {
   }
 }
 
-/** Throws ClientError. The parser's own message could quote a secret. */
+/**
+ * Parses a JSON object. Throws ClientError for other text, without the parser's message, which could quote a secret.
+ */
 export function jsonIn(text: string, what: string): Fields {
   try {
     const value = parseStrictJson(text);

@@ -95,7 +95,7 @@ const TIER: readonly FlagName[] = ["endpoint", "bucket", "prefix", "region", "st
 const TRACE: readonly FlagName[] = ["call", "errors", "verbose", "response-duration", "path-pattern", "method"];
 const HOLDER: readonly FlagName[] = ["user", "group"];
 
-/** For a function that serves several commands. */
+/** Binds the verb of a function that serves several commands. */
 function withVerb<Verb>(run: (call: Call, verb: Verb) => Promise<void>, verb: NoInfer<Verb>): ClientCommand["run"] {
   return (call) => run(call, verb);
 }

@@ -44,7 +44,7 @@ export class Connection {
   private client: RemoteClient;
   private hasAnswered = false;
 
-  /** Throws ClientError if the alias has no valid URL. */
+  /** Creates a client for the server of an alias. Throws ClientError if the alias has no valid URL. */
   constructor(
     call: Call,
     readonly name: string,
@@ -68,12 +68,12 @@ export class Connection {
     this.shell = call.shell;
   }
 
-  /** For one attempt: the next may be signed for another region. */
+  /** Returns a client for a bucket. Use it for one attempt only, because the next may be signed for another region. */
   bucket(name: string): RemoteBucket {
     return new RemoteBucket(this.client, name);
   }
 
-  /** Runs `attempt` until it succeeds, or fails in a way that waiting will not mend. */
+  /** Runs `attempt` until it succeeds. Throws the last error if it is not transient, or if no retries are left. */
   async retry<T>(attempt: () => Promise<T>): Promise<T> {
     for (let failures = 1; ; failures++) {
       try {
@@ -107,7 +107,10 @@ export class Connection {
     return this.retry(() => this.client.call({ ...request, signal: this.shell.signal }));
   }
 
-  /** Like `call`, for a request that must not take effect twice. */
+  /**
+   * Sends a request that must not take effect twice. Throws ClientError instead of retrying if a failed request may
+   * have been carried out, and otherwise behaves like `call`.
+   */
   callOnce(request: RemoteRequest): Promise<WholeResponse> {
     const giveUpIfInDoubt = (error: unknown): never => {
       if (!(error instanceof RemoteError && mayHaveTakenEffect(error))) throw error;
@@ -116,7 +119,10 @@ export class Connection {
     return this.retry(() => this.client.call({ ...request, signal: this.shell.signal }).catch(giveUpIfInDoubt));
   }
 
-  /** The caller disposes of the response. */
+  /**
+   * Sends a request with retries, and returns the streamed response. Throws RemoteError if the request fails. The
+   * caller disposes of the response.
+   */
   send(request: RemoteRequest): Promise<StreamedResponse> {
     return this.retry(() => this.client.send({ ...request, signal: this.shell.signal }));
   }
@@ -150,7 +156,10 @@ export class Connection {
   }
 }
 
-/** Unlike a server's background work, a command does not wait until someone corrects keys, quotas or certificates. */
+/**
+ * Returns whether an error is worth a retry. Unlike a server's background work, a command does not wait until someone
+ * corrects keys, quotas or certificates.
+ */
 function isTransient(error: RemoteError): boolean {
   if (error.code === "Unreachable") return !["untrusted", "tls"].includes(connectionFailureOf(error.cause).kind);
   if (error.status === 400) return ["RequestTimeout", "IncompleteBody"].includes(error.s3Code);
@@ -166,7 +175,7 @@ export function md5Header(body: Uint8Array): Record<string, string> {
   return { "content-md5": new Bun.CryptoHasher("md5").update(body).digest("base64") };
 }
 
-/** Returns null if the server refuses with this code. */
+/** Awaits a request, and returns null if the server refuses it with this code. Rethrows other errors. */
 export async function unless<T>(s3Code: string, request: Promise<T>): Promise<T | null> {
   try {
     return await request;

@@ -30,7 +30,10 @@ export interface OpenObject extends Content, Disposable {
   readonly headers: ReadonlyMap<string, string>;
 }
 
-/** Begins to read an object. After a broken connection it goes on where it was, if the object is still the same. */
+/**
+ * Begins to read an object. After a broken connection it goes on where it was, if the object is still the same. Throws
+ * RemoteError if the object cannot be read.
+ */
 export async function openObject({ server, bucket, key, versionId }: RemotePath): Promise<OpenObject> {
   const { signal } = server.shell;
   const get = (headers: Headers) => server.retry(() => server.bucket(bucket).get(key, { versionId, headers, signal }));
@@ -71,6 +74,7 @@ export async function openObject({ server, bucket, key, versionId }: RemotePath)
 /**
  * Stores an object, a large one in parts. After a failure or an interruption the key is as it was, and the parts are
  * removed. `onSent` gets the size of each part that the server has taken. Returns the headers of the last response.
+ * Throws RemoteError if a request fails, and ClientError if the content changes its size or is too long for one object.
  */
 export async function upload(
   { server, bucket, key }: RemotePath,

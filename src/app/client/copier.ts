@@ -33,7 +33,10 @@ export class Copier {
   private knownBytes = 0;
   private doneBytes = 0;
 
-  /** `carriesTags`: whether tags are also copied to another server. */
+  /**
+   * Creates the copier of a command. With `carriesTags`, tags are also copied to another server. Throws UsageError for
+   * a malformed `--attr`.
+   */
   constructor(
     private readonly call: Call,
     private readonly carriesTags = call.has("preserve"),
@@ -47,7 +50,10 @@ export class Copier {
     this.knownBytes += bytes;
   }
 
-  /** `size` is null for a device or a pipe. */
+  /**
+   * Copies one file or object, and prints the result. `size` is null for a device or a pipe. Throws ClientError for an
+   * unusable source or target, and RemoteError if a request fails.
+   */
   async copy(from: PathOperand, to: PathOperand, size: number | null): Promise<void> {
     const { call } = this;
     if (to.kind === "remote" && to.key === "") {
@@ -101,13 +107,13 @@ export class Copier {
     return Object.keys(this.headers).length > 0;
   }
 
-  /** Copies an object or a version without printing a result. */
+  /** Copies an object or a version without printing a result. Throws like `copy`. */
   copyObject(from: RemotePath, to: RemotePath, size: number): Promise<void> {
     const isForServer = from.server.name === to.server.name && !this.changesHeaders && size <= SERVER_COPY_BYTES_MAX;
     return isForServer ? this.copyOnServer(from, to, size) : this.copyThroughClient(from, to);
   }
 
-  /** The server copies the metadata and the tags by itself. */
+  /** Copies an object with CopyObject. The server copies the metadata and the tags by itself. */
   private async copyOnServer(from: RemotePath, to: RemotePath, size: number): Promise<void> {
     // The listing has chosen the version already.
     const source = await headOf({ ...from, atMs: undefined });
@@ -181,7 +187,7 @@ export class Copier {
     return Math.max(1, this.call.shell.clock.elapsedMs() - this.startedMs);
   }
 
-  /** In bytes per second. */
+  /** Returns the average speed in bytes per second. */
   private rate(): number {
     return (this.doneBytes * 1000) / this.elapsedMs();
   }
@@ -202,7 +208,7 @@ async function isCurrentVersionOf(version: PathOperand, object: PathOperand): Pr
   }
 }
 
-/** Also returns false if the caller lacks the permission to read the setting. */
+/** Returns whether the bucket has a default encryption, or false if the caller may not read the setting. */
 async function hasDefaultEncryption({ server, bucket }: RemotePath): Promise<boolean> {
   try {
     await server.setting(bucket, "encryption", "ServerSideEncryptionConfiguration");

@@ -179,7 +179,7 @@ export function isOn(text: string | undefined): boolean {
   return /^(?:1|true|on)$/i.test(text ?? "");
 }
 
-/** `--dry-run=yes` must not count as off. Throws UsageError. */
+/** Refuses, with UsageError, a switch that is neither true nor false: `--dry-run=yes` must not count as off. */
 export function refuseOddSwitches(flags: GivenFlags): void {
   for (const [flag, texts] of flags) {
     const { value }: FlagRow = FLAGS[flag];

@@ -17,7 +17,7 @@ import { folderPrefix, type PathOperand, type RemotePath } from "./places.ts";
 /** A file, an object, a version, or with a slash at its end a folder. */
 export type Entry = Pick<ListEntry, "key" | "size" | "modTimeMs"> & Partial<ListEntry> & Pick<FileEntry, "problem">;
 
-/** Their keys have no slash. */
+/** Lists a server's buckets, as entries whose keys have no slash. */
 export async function bucketsOf(server: Connection): Promise<Entry[]> {
   const buckets = await bucketElements(server.name, (request, root) => server.callXml(request, root));
   return buckets.map((bucket) => ({
@@ -33,11 +33,18 @@ export async function eachBucket(place: RemotePath): Promise<RemotePath[]> {
   return (await bucketsOf(place.server)).map(({ key }) => ({ ...place, bucket: key }));
 }
 
+/**
+ * Yields the pages of a listing, as of `place.atMs` if that is set. Throws RemoteError if a request fails, and
+ * ClientError if the listing is incomplete.
+ */
 export function pagesOf(place: RemotePath, request: RemoteListRequest): AsyncGenerator<RemotePage> {
   return place.atMs === undefined ? presentPages(place, request) : pastPages(place, request, place.atMs);
 }
 
-/** A key's versions come newest first, so the first that is old enough was the current one. */
+/**
+ * Yields a listing as it was at `atMs`. A key's versions come newest first, so the first that is old enough was the
+ * current one.
+ */
 async function* pastPages(place: RemotePath, request: RemoteListRequest, atMs: number): AsyncGenerator<RemotePage> {
   let decidedKey: string | undefined;
 
@@ -90,7 +97,7 @@ export async function hasKeys(place: RemotePath, prefix: string, scope: RemoteLi
   return false;
 }
 
-/** A server and a bucket count as folders without being asked. */
+/** Returns whether a place is a folder. A server and a bucket count as folders without being asked. */
 export async function isFolder(place: PathOperand): Promise<boolean> {
   if (place.kind === "local") return (await statOf(place.path))?.isDirectory() === true;
   return place.key === "" || (await hasKeys(place, folderPrefix(place.key), "current"));
@@ -122,7 +129,10 @@ export interface UploadEntry extends Entry {
   readonly uploadId: string;
 }
 
-/** Yields the unfinished uploads whose keys begin with the place's key. With a delimiter it also yields folders. */
+/**
+ * Yields the unfinished uploads whose keys begin with the place's key. With a delimiter it also yields folders. Throws
+ * RemoteError if a request fails, and ClientError if the listing does not advance.
+ */
 export async function* uploadsAt(
   { server, bucket, key: prefix }: RemotePath,
   delimiter?: string,

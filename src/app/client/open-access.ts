@@ -19,8 +19,8 @@ const LIST = "s3:ListBucket";
 const LIST_UPLOADS = "s3:ListBucketMultipartUploads";
 
 /**
- * A prefix also has what a shorter one allows. "custom": the policy has statements, and they are none of the
- * permissions for this prefix.
+ * Returns the anonymous permission for a prefix, including what shorter prefixes allow. "custom" means that the policy
+ * has statements, which are none of the permissions for this prefix.
  */
 export function permissionOf(statements: readonly Statement[], bucket: string, prefix: string): Permission | "custom" {
   const covering = openPrefixes(statements, bucket).filter((one) => prefix.startsWith(one));
@@ -108,7 +108,7 @@ function forAnyone(actions: readonly string[], arn: string): Statement {
   return { Action: actions, Effect: "Allow", Principal: { AWS: ["*"] }, Resource: [arn] };
 }
 
-/** Of the bucket itself, or of its objects below a prefix. */
+/** Returns the ARN of a bucket, or of its objects below a prefix. */
 function arnOf(bucket: string, prefix?: string): string {
   return `arn:aws:s3:::${bucket}${prefix === undefined ? "" : `/${prefix}*`}`;
 }

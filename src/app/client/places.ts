@@ -26,7 +26,10 @@ export type PathOperand = LocalPath | RemotePath;
 
 export const ALIAS_NAME = /^[A-Za-z][\w-]*$/;
 
-/** What does not begin with an alias is a path. */
+/**
+ * Parses an operand, which is a local path unless it begins with an alias. Throws ClientError for a URL, an empty
+ * operand or an empty bucket name.
+ */
 export function placeOf(call: Call, operand: string): PathOperand {
   if (/^https?:\/\//.test(operand)) throw new ClientError('a URL is no operand: give it a name with "alias set"');
   if (operand === "") throw new ClientError("an operand is empty");
@@ -40,7 +43,10 @@ export function placeOf(call: Call, operand: string): PathOperand {
   return { kind: "remote", server: new Connection(call, name, alias), bucket, key: segments.join("/") };
 }
 
-/** Returns a place to read from, with the version that --version-id or --rewind asks for. */
+/**
+ * Returns a place to read from, with the version that --version-id or --rewind asks for. Throws ClientError if --rewind
+ * is combined with a local path or with --version-id.
+ */
 export function asAsked<P extends PathOperand>(call: Call, place: P): P {
   const version = { versionId: call.text("version-id"), atMs: call.rewindMs() };
   if (version.atMs !== undefined && (place.kind === "local" || version.versionId !== undefined)) {
@@ -49,6 +55,7 @@ export function asAsked<P extends PathOperand>(call: Call, place: P): P {
   return place.kind === "local" ? place : { ...place, ...version };
 }
 
+/** Parses an operand that begins with an alias. Throws ClientError for any other operand. */
 export function remotePlaceOf(call: Call, operand: string): RemotePath {
   const place = placeOf(call, operand);
   if (place.kind === "remote") return place;
@@ -57,14 +64,14 @@ export function remotePlaceOf(call: Call, operand: string): RemotePath {
   throw new ClientError(`there is no alias "${operand.split("/")[0]}": run "${call.program} alias set"`);
 }
 
-/** A bucket, or a key in it. */
+/** Parses an operand that names a bucket, or a key in a bucket. Throws ClientError for any other operand. */
 export function placeInBucket(call: Call, operand: string): RemotePath {
   const place = remotePlaceOf(call, operand);
   if (place.bucket === "") throw new ClientError(`name a bucket, as in ${place.server.name}/photos`);
   return place;
 }
 
-/** A bucket as a whole. */
+/** Parses an operand that names a whole bucket. Throws ClientError for any other operand. */
 export function bucketOf(call: Call, operand: string): RemotePath {
   const place = placeInBucket(call, operand);
   if (place.key !== "") throw new ClientError("this command is for a whole bucket, not for a key in it");

@@ -6,7 +6,10 @@ import { type Arguments, commandsIn, readArguments } from "./arguments.ts";
 import { Call } from "./call.ts";
 import { FLAGS, type FlagName, type FlagRow, GLOBAL_FLAGS } from "./flags.ts";
 
-/** `program` is the name under which it was started. Returns 0, 1 for any failure, or 128 plus a signal's number. */
+/**
+ * Runs a client command. `program` is the name under which the client was started. Returns 0, 1 for any failure, or 128
+ * plus a signal's number.
+ */
 export async function runMc(program: string, argv: readonly string[], shell: Shell): Promise<number> {
   let call = new Call(program, shell, [], new Map(argv.includes("--json") ? [["json", ["true"]]] : []));
 

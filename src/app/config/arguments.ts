@@ -17,8 +17,8 @@ export interface SplitArguments<Name> {
 const FLAG = /^(--?[A-Za-z][^=]*)(?:=(.*))?$/s;
 
 /**
- * A flag is `--name value` or `--name=value`, with one dash or two, anywhere before `--`. `flagOf` gets it with its
- * dashes, and the words before it. Both throw UsageError.
+ * Splits a command line into words and flags. A flag is `--name value` or `--name=value`, with one dash or two,
+ * anywhere before `--`. `flagOf` gets it with its dashes, and the words before it. Both throw UsageError.
  */
 export function splitArguments<Name>(
   argv: readonly string[],
@@ -44,7 +44,10 @@ export function splitArguments<Name>(
   return { words, flags };
 }
 
-/** `usage` is the operands of a usage line, in which `[A]` is optional and `A…` repeats. */
+/**
+ * Returns whether a command accepts `count` operands. `usage` is the operands of a usage line, in which `[A]` is
+ * optional and `A…` repeats.
+ */
 export function fitsUsage(usage: string, count: number): boolean {
   const words = usage.split(" ");
   const least = words.filter((word) => !/^\[[^\]]*\]$/.test(word)).length;

@@ -54,8 +54,9 @@ function notExpanded(endpoint: string): string | null {
 }
 
 /**
- * Throws UsageError for a quoted value. Shells and systemd strip quotes, but docker's --env-file keeps them. The
- * variable is rejected even if it is unused, because its author evidently meant a different value.
+ * Refuses, with UsageError, a variable that lists the drives in quotes. Shells and systemd strip quotes, but docker's
+ * --env-file keeps them. The variable is rejected even if it is unused, because its author evidently meant a different
+ * value.
  */
 export function refuseQuotedVariables(env: Environment): void {
   for (const name of ["SHERD_VOLUMES", ...OF_MINIO]) {

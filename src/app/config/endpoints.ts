@@ -40,7 +40,10 @@ function fail(message: string): never {
   throw new EndpointsError("BadEndpoints", message);
 }
 
-/** Arranges the arguments in pools. `setDriveCount` is the set size that the operator wants, or 0 for the default. */
+/**
+ * Arranges the arguments in pools. `setDriveCount` is the set size that the operator wants, or 0 for the default.
+ * Throws EndpointsError if the arguments are malformed or do not form valid pools.
+ */
 export function layoutPools(args: readonly string[], setDriveCount = 0): PoolLayout[] {
   if (args.length === 0) fail("no drives given");
 
@@ -53,7 +56,7 @@ export function layoutPools(args: readonly string[], setDriveCount = 0): PoolLay
   return checked(groups.map((group) => poolOf(group, setDriveCount)));
 }
 
-/** `args`: one argument with ellipses, or consecutive ones without. */
+/** Lays out one pool, from one argument with ellipses or from consecutive arguments without. */
 function poolOf(args: readonly string[], setDriveCount: number): PoolLayout {
   const first = args[0] as string;
   return hasEllipses(first) ? ellipsesPool(first, setDriveCount) : plainPool(args, setDriveCount);
@@ -99,7 +102,10 @@ interface Expansion {
   readonly leftmostCount: number;
 }
 
-/** Returns all endpoints of an argument. The leftmost ellipsis varies fastest. */
+/**
+ * Returns all endpoints of an argument. The leftmost ellipsis varies fastest. Throws EndpointsError for an invalid
+ * ellipsis.
+ */
 export function expandArgument(argument: string): Expansion {
   const literals: string[] = [];
   const ranges: string[][] = [];
@@ -168,7 +174,7 @@ function boundOf(bound: string): number | null {
 
 /**
  * Returns the size of the erasure sets. `leftmostCount` is the number of values of the leftmost ellipsis, or null
- * without ellipses.
+ * without ellipses. Throws EndpointsError if the drives cannot be divided into such sets.
  */
 function setSizeOf(total: number, leftmostCount: number | null, setDriveCount: number, argument: string): number {
   const candidates: number[] = [];

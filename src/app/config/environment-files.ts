@@ -66,7 +66,10 @@ export function looksLikeCredentials(name: string): boolean {
   return CREDENTIALS.test(name);
 }
 
-/** Returns the environment with the settings from files in the place of the variables that name those files. */
+/**
+ * Returns the environment with the settings from files in the place of the variables that name those files. Throws
+ * UsageError if a required file is missing, unreadable or empty, or contradicts a variable.
+ */
 export function withSettingFiles(env: Environment, read: ReadSettingFile): Environment {
   const ofProcess = withSecrets(env, read);
   const file = PREFIXES.map((prefix) => prefix + CONFIG_FILE)

@@ -123,8 +123,8 @@ function unsupportedSettings(variables: ReadonlyMap<string, string>): string[] {
 }
 
 /**
- * For a start without root credentials: refuses a variable among `unread` whose author may believe that it sets them.
- * One that has the default as its value misleads nobody.
+ * Refuses a start without root credentials if a variable among `unread` seems meant to set them, by throwing
+ * UsageError. One that has the default as its value misleads nobody.
  */
 export function refuseCredentials(env: Environment, unread: readonly string[], byDefault: string): void {
   for (const name of unread) {

@@ -525,7 +525,10 @@ export function parseMinioValue({ schema, ifInvalid }: OptionRow, text: string):
   return schema.safeParse(typeof ifInvalid === "string" ? ifInvalid : ifInvalid(text));
 }
 
-/** `wasInvalid`: the value is the one that MinIO would take in place of the text. */
+/**
+ * Parses the text of an option, and throws UsageError if that fails. `wasInvalid` in the result means that the value is
+ * what MinIO would use in place of the invalid text.
+ */
 function parsedValue(name: OptionName, { from, text }: ReturnType<typeof sourceOf>) {
   const option: OptionRow = OPTIONS[name];
   let parsed = option.schema.safeParse(text);

@@ -51,13 +51,16 @@ export function storageClassesOf(setSize: number, texts: StorageClassTexts): Sto
   return { standardParity: standard, reducedParity: Math.min(reducedParity, standard > 0 ? standard : most) };
 }
 
-/** True if sets of this size get less parity than the operator has configured. */
+/** Returns whether sets of this size get less parity than the operator has configured. */
 export function isParityLowered(setSize: number, texts: StorageClassTexts): boolean {
   const { standardParity, reducedParity } = wantedClassesOf(setSize, texts);
   return Math.max(standardParity, reducedParity) > parityMaxOf(setSize);
 }
 
-/** Throws unless the classes fit one of the pools. `pools`: those that are to take new data, in order. */
+/**
+ * Checks that the storage classes fit one of the pools, and throws StorageClassError otherwise. `pools` are the pools
+ * that are to take new data, in order.
+ */
 export function checkStorageClasses(
   pools: readonly Pick<PoolLayout, "argument" | "setSize">[],
   texts: StorageClassTexts,

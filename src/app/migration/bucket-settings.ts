@@ -181,7 +181,10 @@ export async function removeRevokedPolicy(from: RemotePrefix, to: RemotePrefix, 
   tally.note(`policy of bucket ${to.bucket}`, `removed, because ${from.name} has none`);
 }
 
-/** The only setting copied from another vendor's bucket. Copying object locks requires it. */
+/**
+ * Copies the object lock configuration, which the objects' locks require. No other setting is copied from another
+ * vendor's bucket.
+ */
 export async function copyObjectLock(from: RemotePrefix, to: RemotePrefix): Promise<void> {
   const wanted = await read(from, OBJECT_LOCK).catch(nullIfPermanent);
   if (wanted === null || isSame(wanted, await read(to, OBJECT_LOCK))) return;

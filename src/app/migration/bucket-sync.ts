@@ -61,7 +61,10 @@ export class BucketSync {
     this.scope = from.kind === "s3" ? "current" : "versions";
   }
 
-  /** Throws RemoteError if a listing fails, and MigrationError if a server stays offline. */
+  /**
+   * Lists the source and the target, and synchronizes each key once. Throws RemoteError if a listing fails, and
+   * MigrationError if a server stays offline.
+   */
   async pass(tally: ImportTally): Promise<void> {
     this.isSourceEmpty = await isEmpty(this.from, this.scope);
 
@@ -103,7 +106,10 @@ export class BucketSync {
     }
   }
 
-  /** Returns false if the listings were out of date. `done` has the ids that earlier rounds have counted. */
+  /**
+   * Synchronizes the versions of one key. Returns false if the listings were out of date. `done` has the ids that
+   * earlier rounds have counted.
+   */
   private async syncVersions(
     { key, a, b }: KeyPair,
     isLast: boolean,
@@ -237,7 +243,10 @@ export class BucketSync {
     }
   }
 
-  /** What a client wrote at the target, or at a site that replicates to it, is never touched. */
+  /**
+   * Removes an imported version that the source no longer has, if the rules allow that. What a client wrote at the
+   * target, or at a site that replicates to it, is never touched.
+   */
   private async removeIfImported(key: string, copy: RemoteListedVersion, tally: ImportTally): Promise<void> {
     const { from, to } = this;
     const { versionId, modTimeMs } = copy;
@@ -316,13 +325,16 @@ export class BucketSync {
   }
 }
 
-/** A null version that was written again with the same content may have other metadata, so its time counts. */
+/**
+ * Returns whether the target's version is an up-to-date copy. A null version that was written again with the same
+ * content may have other metadata, so its time counts.
+ */
 function isCopyOf(version: RemoteListedVersion, copy: RemoteListedVersion): boolean {
   const isCurrent = version.versionId !== "null" || copy.modTimeMs >= version.modTimeMs;
   return version.versionId === copy.versionId && hasSameContent(version, copy) && isCurrent;
 }
 
-/** False if a listing does not show them. */
+/** Returns whether two versions have the same settings, or false if a listing does not show the settings. */
 function hasSameSettings(version: RemoteListedVersion, copy: RemoteListedVersion): boolean {
   return version.settings !== null && version.settings === copy.settings;
 }

@@ -28,7 +28,7 @@ type EventRecord = z.infer<typeof RECORD>;
 export class ChangeFeed {
   private openStreams = 0;
 
-  /** `source.bucket` is empty for all buckets. */
+  /** Creates a feed of the keys that change at the source. `source.bucket` is empty for all buckets. */
   constructor(
     private readonly source: RemotePrefix,
     private readonly queueBytes = QUEUE_BYTES,

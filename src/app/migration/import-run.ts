@@ -36,7 +36,10 @@ export class Import {
   private readonly buckets = new Map<string, BucketSync>();
   private readonly feed: ChangeFeed;
 
-  /** The buckets of both sides are empty for an import of the whole server. */
+  /**
+   * Prepares an import. The buckets of both sides are empty for an import of the whole server. Throws MigrationError if
+   * the target is not a sherd server.
+   */
   constructor(
     private readonly from: RemotePrefix,
     to: RemotePrefix,
@@ -160,7 +163,7 @@ export class Import {
     return this.rules.sinceMs !== null;
   }
 
-  /** Returns null if the bucket is left out. */
+  /** Sets up a bucket at the target, and returns its BucketSync. Returns null if the bucket is left out. */
   private async prepare(name: string, tally: ImportTally): Promise<BucketSync | null> {
     const from = { ...this.from, bucket: name };
     const to = { ...this.to, bucket: this.to.bucket || name };
@@ -188,7 +191,10 @@ export class Import {
   }
 }
 
-/** A refusal concerns one subject, and the import continues with the next. An outage ends the pass. */
+/**
+ * Runs `work`, and records a refusal as a problem. A refusal concerns one subject, and the import continues with the
+ * next. An outage ends the pass.
+ */
 async function reported(subject: string, tally: ImportTally, work: () => Promise<void>): Promise<void> {
   try {
     await work();

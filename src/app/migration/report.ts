@@ -11,7 +11,7 @@ export interface Finding {
 
 export interface TallyListener {
   found(finding: Finding): void;
-  /** Called whenever a count has changed. */
+  /** Reports that a count has changed. */
   progressed(tally: ImportTally): void;
 }
 

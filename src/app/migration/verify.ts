@@ -154,7 +154,10 @@ function settingsDifference(a: string, b: string): string | null {
   return SETTING_DIFFERENCES.find((_, line) => (ofA[line] ?? "") !== (ofB[line] ?? "")) ?? null;
 }
 
-/** A checksum that only one side has is no difference: sherd adds one by default, and MinIO cannot receive all. */
+/**
+ * Describes the first difference between two versions' headers, or returns null. A checksum that only one side has is
+ * no difference: sherd adds one by default, and MinIO cannot receive all.
+ */
 function headerDifference(a: Headers, b: Headers): string | null {
   const textOf = (headers: Headers, name: string): string => {
     const value = decodeMetadata(headers.get(name) ?? "");

@@ -15,7 +15,10 @@ export interface InitialBucket {
   readonly access: AnonymousAccess;
 }
 
-/** Throws for an invalid name. If a bucket cannot be created, the error is logged and the server starts without it. */
+/**
+ * Creates those of the wanted buckets that do not exist. Throws ObjectError for an invalid name. If a bucket cannot be
+ * created, the error is logged and the server starts without it.
+ */
 export async function makeInitialBuckets(
   ctx: ObjectContext,
   wanted: readonly InitialBucket[],

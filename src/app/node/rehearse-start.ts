@@ -137,7 +137,7 @@ async function openFormatted(
   if (settings.refusal !== null) throw settings.refusal;
 }
 
-/** In a cluster, the view has drives only if `--node` names this node. */
+/** Surveys this node's drives. In a cluster, the view has drives only if `--node` names this node. */
 async function viewOf(
   options: ServerOptions,
   { layouts, note }: StoreShape,

@@ -227,7 +227,10 @@ export class BucketCatalog {
     return this.clock.elapsedMs() - entry.triedMs < FRESH_MS ? entry.bucket : null;
   }
 
-  /** Returns null if the bucket does not exist. Throws UnreadableBucket. */
+  /**
+   * Returns a bucket's settings, from the cache if possible, or null if the bucket does not exist. Throws
+   * UnreadableBucket if the settings are damaged or lack a read quorum.
+   */
   async get(name: string): Promise<Bucket | null> {
     const known = this.known(name);
     if (known !== null) return known;
@@ -237,7 +240,7 @@ export class BucketCatalog {
     return await entry.loading;
   }
 
-  /** Like `get`, but always reads the drives. */
+  /** Reads a bucket's settings from the drives, bypassing the cache. Returns and throws like `get`. */
   readCurrent(name: string): Promise<Bucket | null> {
     return this.load(name, this.cache.get(name)?.bucket);
   }
@@ -333,7 +336,8 @@ export class BucketCatalog {
 
   /**
    * Puts a new bucket in the place of one that still has versions or tombstones. These stay. All that is tied to the
-   * old bucket's creation time ends with it: its settings, uploads and scans.
+   * old bucket's creation time ends with it: its settings, uploads and scans. Throws NoSuchBucket if the old bucket is
+   * gone.
    */
   async replace(target: SettingsTarget, bucket: NewBucket): Promise<void> {
     const { name } = target;
@@ -345,6 +349,7 @@ export class BucketCatalog {
     await this.announce(name, true);
   }
 
+  /** Removes a bucket if it is empty, and returns the outcome. Throws QuorumError if too few drives respond. */
   async remove(name: string): Promise<"gone" | "missing" | "not-empty" | ForeignFile> {
     using _ = await this.removing.acquire(name);
     if (await this.isDamaged(name)) return await this.removeDamaged(name);
@@ -433,7 +438,8 @@ export class BucketCatalog {
 
   /**
    * Sets a document, and updates the sherd-specific documents with it. Those are written first if one is set, and last
-   * if they are only removed. A document that moves between the two files is therefore always in at least one.
+   * if they are only removed. A document that moves between the two files is therefore always in at least one. Throws
+   * NoSuchBucket if the bucket is gone.
    */
   async setDocument(
     target: SettingsTarget,
@@ -480,7 +486,9 @@ export class BucketCatalog {
     await this.announce(target.name, revokes);
   }
 
-  /** `changedNs`: the time that the documents' counterparts in the metadata file will get. */
+  /**
+   * Changes sherd-specific documents. `changedNs` is the time that their counterparts in the metadata file will get.
+   */
   private async changeOwn(target: SettingsTarget, documents: OwnDocuments, changedNs = GO_ZERO_TIME): Promise<void> {
     const { name, confirm } = target;
     if (documents.size === 0) return;

@@ -15,7 +15,7 @@ import { storedDocument } from "./stored-document.ts";
 
 /**
  * Checks a document and returns it as it is stored. `keyId` is the master key that must exist, or null for the server's
- * default key.
+ * default key. Throws DocumentError if the document is invalid or unsupported.
  */
 export function storedEncryption(root: XmlElement): { readonly document: Uint8Array; readonly keyId: string | null } {
   const rules = allChildren(root, "Rule");
@@ -51,8 +51,9 @@ const KMS_WITHOUT_KEY = /(?<=<SSEAlgorithm>aws:kms<\/SSEAlgorithm>)(?!<KMSMaster
 const DEFAULT_KEY = /<!--default--><KMSMasterKeyID>[^<]*<\/KMSMasterKeyID>/;
 
 /**
- * MinIO serves no request for a bucket whose rule has aws:kms and no key. So such a rule gets the present default
- * key, behind a comment by which sherd knows to ignore it. MinIO drops the comment if the rule is put there.
+ * Adds the default key to an SSE-KMS rule without a key. MinIO serves no request for a bucket whose rule has aws:kms
+ * and no key. So such a rule gets the present default key, behind a comment by which sherd knows to ignore it. MinIO
+ * drops the comment if the rule is put there.
  */
 export function withDefaultKey(document: Uint8Array, defaultKeyId: string): Uint8Array {
   const key = `<!--default--><KMSMasterKeyID>${escapeXml(defaultKeyId)}</KMSMasterKeyID>`;
@@ -77,7 +78,10 @@ export function withReplacedKey(document: Uint8Array, oldKeyId: string, newKeyId
   return Buffer.from(text.replace(KEY_ID, () => prefix + escapeXml(newKeyId)));
 }
 
-/** On AWS a bucket key only saves calls of the KMS. It is stored because tools wait until they read it back. */
+/**
+ * Validates and returns the BucketKeyEnabled element. On AWS a bucket key only saves calls of the KMS. It is stored
+ * because tools wait until they read it back.
+ */
 function bucketKeyOf(rule: XmlElement): XmlContent | null {
   const isEnabled = textOf(rule, "BucketKeyEnabled")?.toLowerCase();
   if (isEnabled === undefined) return null;

@@ -45,7 +45,10 @@ const DAY_MS = 86_400_000;
 const YEAR_10000_MS = Date.UTC(10_000, 0);
 const ISO_DATE = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}:\d{2}(\.\d{1,9})?(Z|[+-]\d{2}:\d{2}))?$/;
 
-/** Checks a client's document and returns it as it is stored. `newId` makes ids for rules without one. */
+/**
+ * Checks a client's document and returns it as it is stored. `newId` makes ids for rules without one. Throws
+ * DocumentError if a rule is invalid, names an unknown tier or conflicts with object lock.
+ */
 export function storedLifecycle(
   root: XmlElement,
   newId: () => string,
@@ -174,8 +177,9 @@ function hasStrayCondition(rule: XmlElement): boolean {
 }
 
 /**
- * Throws if the only condition of a filter is one that `filterOf` takes for "not set". Its author meant to select
- * something, and the rule would expire everything. An SDK that writes what is not set writes more than one element.
+ * Refuses, with DocumentError, a filter whose only condition is one that `filterOf` takes for "not set". Its author
+ * meant to select something, and the rule would expire everything. An SDK that writes what is not set writes more than
+ * one element.
  */
 function refuseLoneUnset(rule: XmlElement): void {
   const given = firstChild(rule, "Filter")?.children ?? [];
@@ -232,8 +236,8 @@ function ruleOf(element: XmlElement, id: string): LifecycleRule {
 }
 
 /**
- * An element that is mistyped, or of a later release, may be meant to keep data that the rule would remove without it.
- * An empty one counts as absent, as some SDKs write it for what is not set.
+ * Refuses child elements that are not `known`. An element that is mistyped, or of a later release, may be meant to keep
+ * data that the rule would remove without it. An empty one counts as absent, as some SDKs write it for what is not set.
  */
 function refuseUnknown(element: XmlElement, known: readonly string[]): void {
   const given = element.children.filter(({ text, children }) => text !== "" || children.length > 0);
@@ -302,7 +306,10 @@ function numberIn(element: XmlElement, name: string, min: number, max: number): 
   return number;
 }
 
-/** Some SDKs write what is not set as an empty element or as 0. As on MinIO, that counts as absent. */
+/**
+ * Parses and validates a rule's filter. Some SDKs write what is not set as an empty element or as 0. As on MinIO, that
+ * counts as absent.
+ */
 function filterOf(rule: XmlElement): LifecycleFilter {
   const given = (firstChild(rule, "Filter")?.children ?? []).filter(
     (c) => (c.name !== "And" && c.name !== "Tag") || c.children.length > 0,

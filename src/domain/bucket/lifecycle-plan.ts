@@ -46,7 +46,10 @@ export interface KeyPlan {
 
 const NOTHING: KeyPlan = { steps: [], held: [] };
 
-/** `versions`: all that clients can see, newest first. `nowMs`: ms since 1970. */
+/**
+ * Plans the lifecycle steps that are due for a key. `versions` are all versions that clients can see, newest first.
+ * `nowMs` is in ms since 1970.
+ */
 export function planKey(
   allRules: readonly LifecycleRule[],
   key: string,
@@ -158,7 +161,7 @@ class Planner {
   /** Of the version that was looked at last. */
   private tagged: { readonly tagging: string; readonly met: ReadonlySet<LifecycleFilter> } | null = null;
 
-  /** `rules`: those whose prefix the key has. */
+  /** Creates the planner for one key, from the rules whose prefix the key has. */
   constructor(
     private readonly rules: readonly LifecycleRule[],
     private readonly tagIndex: TagIndex,
@@ -182,7 +185,10 @@ class Planner {
     return expiration?.allVersions === true && this.isOver(modTimeMs, expiration.days);
   }
 
-  /** `newer`: the number of newer noncurrent versions. A version's age counts from the time of its successor. */
+  /**
+   * Returns whether a rule expires a noncurrent version that has `newer` newer noncurrent versions. A version's age
+   * counts from the time of its successor.
+   */
   endsNoncurrent({ noncurrent }: LifecycleRule, newer: number, successorMs: number): boolean {
     if (noncurrent === null || newer < (noncurrent.newerKept ?? 0)) return false;
     return noncurrent.days === null || this.isOver(successorMs, noncurrent.days);
@@ -201,7 +207,7 @@ class Planner {
     return days !== null && dueAfter(fromMs, days) <= this.nowMs;
   }
 
-  /** A delete marker matches no tag and every size. */
+  /** Returns whether a version meets a filter's sizes and tags. A delete marker matches no tag and every size. */
   private matches(filter: LifecycleFilter, { isDeleteMarker, sizeBytes, tagging }: PlannedVersion): boolean {
     if (isDeleteMarker) return filter.tags.length === 0;
     if (!coversSize(filter, sizeBytes)) return false;

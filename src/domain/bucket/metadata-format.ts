@@ -152,7 +152,10 @@ export function withGeneration(file: BucketMetadataFile, generation: number): Bu
 /** Key of the id of the policy's last change by an administrator, in a group of sites. */
 export const POLICY_REVOCATION_KEY = "SherdPolicyRevocation";
 
-/** Between sites, a policy with a new id wins over concurrent changes that keep the old one (ADR 0079). "": none. */
+/**
+ * Returns the revocation id of the bucket policy, or "" if it has none. Between sites, a policy with a new id wins over
+ * concurrent changes that keep the old id (ADR 0079).
+ */
 export function policyRevocationOf(file: BucketMetadataFile): string {
   const stored = file.unknownKeys.get(POLICY_REVOCATION_KEY);
   return stored === undefined ? "" : new MsgpackReader(stored).str();

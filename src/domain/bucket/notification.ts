@@ -115,7 +115,8 @@ export function checkedFilter(
 
 /**
  * Checks a client's document and returns it as it is stored, or empty if it names no queue. A rule of `current` may
- * stay although its target is gone. Otherwise two such rules would block every change, even the removal of one.
+ * stay although its target is gone. Otherwise two such rules would block every change, even the removal of one. Throws
+ * DocumentError if the document is invalid or a new rule names an unknown target.
  */
 export function storedNotification(
   root: XmlElement,

@@ -81,7 +81,10 @@ export function counterpartTimes(own: OwnDocuments, metadata: BucketMetadataFile
   return Object.fromEntries(pairs.map(([name, which]) => [name, [timeOf(metadata, which), String(changedNs)]]));
 }
 
-/** MinIO stores the bucket's creation time for a document that was never changed. */
+/**
+ * Returns when a document was last changed. MinIO stores the bucket's creation time for a document that was never
+ * changed.
+ */
 function timeOf({ updatedAt, created }: BucketMetadataFile, which: BucketDocument): string {
   return String(updatedAt[which] === GO_ZERO_TIME ? created : updatedAt[which]);
 }
@@ -116,7 +119,10 @@ export function decodeOwnDocuments(bytes: Uint8Array, created: bigint): OwnDocum
   return new Map(Object.entries(stored.documents).map(([name, one]) => [name as OwnDocument, text.encode(one)]));
 }
 
-/** A newer version is a FormatError too: it makes this one bucket unreadable, and leaves the others alone. */
+/**
+ * Parses the stored file. A newer version is a FormatError too: it makes this one bucket unreadable, and leaves the
+ * others alone.
+ */
 function parse(bytes: Uint8Array): z.infer<typeof STORED> {
   try {
     return DOCUMENT.parse(bytes);

@@ -11,7 +11,7 @@ export interface BucketQuota {
   readonly quotatype?: string;
 }
 
-/** Returns null if there is no quota. */
+/** Parses a stored quota. Returns null if the document is empty or damaged. */
 export function quotaOf(document: Uint8Array): BucketQuota | null {
   if (document.length === 0) return null;
 

@@ -19,7 +19,10 @@ const Entries = z.array(z.looseObject({})).nullish();
 /** MinIO reads the name in any case, and writes `Targets`. */
 const StoredTargets = z.object({ targets: Entries, Targets: Entries }).nullable();
 
-/** Checks a client's document and returns it as it is stored. `known` are the ARNs of the bucket's remote targets. */
+/**
+ * Checks a client's document and returns it as it is stored. `known` are the ARNs of the bucket's remote targets.
+ * Throws DocumentError if a rule is invalid or names an unknown target.
+ */
 export function storedReplication(root: XmlElement, known: ReadonlySet<string>): Uint8Array {
   const rules = allChildren(root, "Rule");
   if (rules.length === 0 || rules.length > RULES_MAX) throw malformed(`Between 1 and ${RULES_MAX} rules are needed.`);
@@ -80,7 +83,10 @@ function requireStatus(element: XmlElement, what: string): void {
   }
 }
 
-/** Returns the ARNs of the bucket's remote targets from the decrypted document. */
+/**
+ * Returns the ARNs of the bucket's remote targets from the decrypted document. Throws FormatError if the document is
+ * damaged.
+ */
 export function targetArns(document: Uint8Array): ReadonlySet<string> {
   return new Set(targetEntries(document).flatMap(({ arn }) => (typeof arn === "string" ? [arn] : [])));
 }

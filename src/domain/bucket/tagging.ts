@@ -19,7 +19,10 @@ export function isTagText(text: string): boolean {
   return TEXT.test(text);
 }
 
-/** Checks a Tagging document from an export and returns it as it is stored. */
+/**
+ * Checks a Tagging document from an export and returns it as it is stored. Throws DocumentError if there are too many
+ * tags, or if a tag is invalid or repeated.
+ */
 export function storedTagging(root: XmlElement): Uint8Array {
   const set = firstChild(root, "TagSet");
   if (set === undefined) throw malformed("The TagSet element is missing.");

@@ -19,7 +19,10 @@ export class ConfigDocuments {
     private readonly seal: ConfigSeal,
   ) {}
 
-  /** Returns null if the document does not exist. */
+  /**
+   * Reads and decrypts a document, or returns null if it does not exist. Throws QuorumError if too few drives respond,
+   * and SealError or KmsError if decryption fails.
+   */
   async read(path: string): Promise<Uint8Array | null> {
     const stored = await this.store.readDocument(path);
     return stored === null ? null : await this.seal.open(path, stored);
@@ -50,7 +53,7 @@ export class ConfigDocuments {
     return version?.modTimeNs ?? null;
   }
 
-  /** See Store.listDocuments. */
+  /** Lists the paths of the documents below a prefix. See Store.listDocuments. */
   async list(prefix: string, isLeaf?: (path: string) => boolean): Promise<readonly string[]> {
     return await this.store.listDocuments(prefix, isLeaf);
   }

@@ -22,7 +22,10 @@ export interface ConfigSealOptions {
 export class ConfigSeal {
   constructor(private readonly options: ConfigSealOptions) {}
 
-  /** Decrypts a document. `path` is relative to `.minio.sys`. */
+  /**
+   * Decrypts a document. `path` is relative to `.minio.sys`. Throws SealError or KmsError if the document is damaged,
+   * or if its key is wrong or unavailable.
+   */
   async open(path: string, stored: Uint8Array): Promise<Uint8Array> {
     const { kms, codec, envelope, rootUser, rootPassword } = this.options;
     if (isText(stored)) return stored;

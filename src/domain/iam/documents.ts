@@ -293,7 +293,10 @@ function filled(fields: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)));
 }
 
-/** A newer version may restrict what this release would allow. As a FormatError it grants nothing. */
+/**
+ * Parses an IAM document, and refuses a newer version. A newer version may restrict what this release would allow. As a
+ * FormatError it grants nothing.
+ */
 function fileOf(bytes: Uint8Array, what: string): JsonObject {
   const file = objectOf(parsed(bytes), what);
   const newer = newerText(file);
@@ -306,7 +309,7 @@ function newerText({ sherdVersion }: JsonObject): string | null {
   return `has version ${sherdVersion}, and this release reads up to ${OWN_VERSION}: upgrade sherd`;
 }
 
-/** A damaged document has no fields. */
+/** Parses a JSON document. A damaged document has no fields. */
 function objectIn(bytes: Uint8Array): JsonObject {
   return unlessMalformed(() => objectOf(parsed(bytes), "a document")) ?? {};
 }

@@ -61,7 +61,7 @@ export const BATCH = 32;
 /** Runs changes: the store with its lock, or a change that is already running and that the work becomes a part of. */
 export interface IamWriter {
   readonly options: IamOptions;
-  /** `work` is called again if another node has changed a document that it writes. */
+  /** Runs a change of the identities. `work` is called again if another node has changed a document that it writes. */
   change<T>(work: (change: IamChange) => Promise<T>): Promise<T>;
 }
 
@@ -92,6 +92,10 @@ export class IamChange implements IamWriter {
     return await work(this);
   }
 
+  /**
+   * Stores an identity. Throws IamError if a new identity would exceed a limit, and WriteConflict if another node has
+   * changed the document.
+   */
   async putIdentity(kind: IdentityKind, wanted: StoredIdentity): Promise<void> {
     const { accessKey, parentUser } = wanted;
     const before = this.state.identities[kind].get(accessKey);
@@ -111,14 +115,14 @@ export class IamChange implements IamWriter {
 
   /**
    * Removes an identity without treating that as a revocation, because its removal has not been acknowledged to any
-   * caller.
+   * caller. Throws WriteConflict after a concurrent change.
    */
   async evict(kind: IdentityKind, accessKey: string): Promise<void> {
     await this.replace(identityPath(kind, accessKey), null);
     this.state.dropIdentity(kind, accessKey);
   }
 
-  /** Null removes the group. */
+  /** Stores a group, or removes it if `wanted` is null. Throws WriteConflict after a concurrent change. */
   async putGroup(name: string, wanted: StoredGroup | null): Promise<void> {
     const before = this.state.groups.get(name);
     const members = new Set(wanted?.members);
@@ -132,7 +136,7 @@ export class IamChange implements IamWriter {
     this.state.setGroup(name, group);
   }
 
-  /** Null removes the policy. */
+  /** Stores a policy, or removes it if `wanted` is null. Throws WriteConflict after a concurrent change. */
   async putPolicy(name: string, wanted: StoredPolicy | null): Promise<void> {
     const before = this.state.policies.get(name);
     this.written.revokes ||= before !== undefined || hasDeny(wanted);
@@ -142,7 +146,7 @@ export class IamChange implements IamWriter {
     this.state.setPolicy(name, policy);
   }
 
-  /** Replaces a mapping. An empty list of policies removes it. */
+  /** Replaces a mapping. An empty list of policies removes it. Throws WriteConflict after a concurrent change. */
   async putMapping(kind: MappingKind, name: string, wanted: StoredMapping): Promise<void> {
     const before = this.state.mappings[kind].get(name);
     const isGone = wanted.policies.length === 0;
@@ -158,7 +162,10 @@ export class IamChange implements IamWriter {
     this.state.setMapping(kind, name, mapping);
   }
 
-  /** A new document gets a new id too: it may follow a removal that site replication has not noticed yet. */
+  /**
+   * Gives a changed document its revocation id. A new document gets a new id too: it may follow a removal that site
+   * replication has not noticed yet.
+   */
   private withRevocationId<T extends Revocable>(
     name: DocumentName,
     before: T | undefined,
@@ -178,7 +185,7 @@ export class IamChange implements IamWriter {
     return policies.some((name) => hasDeny(this.state.policies.get(name) ?? null));
   }
 
-  /** Compare-and-swap: replaces or removes a document if it still matches this node's copy. */
+  /** Replaces or removes a document if it still matches this node's copy. Throws WriteConflict otherwise. */
   private async replace(path: string, next: Uint8Array | null): Promise<void> {
     await this.options.documents.change(path, (stored) => {
       const isDone = stored === null && next === null;
@@ -188,7 +195,10 @@ export class IamChange implements IamWriter {
     this.written.paths.add(path);
   }
 
-  /** Throws if a limit is reached. Temporary keys are never refused; old ones are evicted instead. */
+  /**
+   * Enforces the limits on the number of access keys, by throwing TooMany. Temporary keys are never refused; old ones
+   * are evicted instead.
+   */
   private requireRoom(kind: IdentityKind, parent: string): void {
     if (kind === "sts" || (kind === "service" && parent === this.options.root.accessKey)) return;
 

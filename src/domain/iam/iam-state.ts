@@ -75,7 +75,7 @@ export function documentName(path: string): DocumentName | null {
   return policy === null ? null : { type: "policy", name: policy };
 }
 
-/** True if no document can lie below the path. The name of a mapping may contain ".json/". */
+/** Returns whether the path is a leaf, below which no document can lie. The name of a mapping may contain ".json/". */
 export function isLeafPath(path: string): boolean {
   return (documentName(path)?.type ?? "mapping") !== "mapping";
 }
@@ -239,7 +239,7 @@ export class IamState {
     this.onChange({ type: "identity", kind, name: accessKey });
   }
 
-  /** Null removes the mapping. */
+  /** Sets a mapping and updates the indexes. Null removes the mapping. */
   setMapping(kind: MappingKind, name: string, mapping: StoredMapping | null): void {
     for (const policy of this.mappings[kind].get(name)?.policies ?? []) unlink(this.holders[kind], policy, name);
     for (const policy of mapping?.policies ?? []) link(this.holders[kind], policy, name);

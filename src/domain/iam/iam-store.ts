@@ -66,7 +66,9 @@ const RELOAD_LOCK = "reload";
 export interface Requester extends Author {
   /** Users are served round-robin, so that a user cannot delay its own revocation by flooding the queue. */
   readonly user: string;
-  /** Called inside the change, before each attempt. Throws if the requester is no longer authorized. */
+  /**
+   * Checks that the requester is still authorized, and throws otherwise. Runs inside the change, before each attempt.
+   */
   confirm(): void;
 }
 
@@ -96,7 +98,10 @@ export class IamStore implements Identities, IamWriter {
   private readonly evictions: LogLimiter;
   readonly keyUse: KeyUse;
 
-  /** `sharedTurns` spreads the costly work of concurrent requests over several turns of the event loop. */
+  /**
+   * Creates the store, without loading the identities yet. `sharedTurns` spreads the costly work of concurrent requests
+   * over several turns of the event loop.
+   */
   constructor(
     readonly options: IamOptions,
     readonly sharedTurns: Pick<Clock, "yieldNow"> = options.clock,
@@ -117,6 +122,10 @@ export class IamStore implements Identities, IamWriter {
 
   // ---- Identities
 
+  /**
+   * Returns the identity of an access key, or null if the key is not valid. For any key but root's, throws IamError
+   * with NotLoaded while this node cannot read the identities or its peers' changes.
+   */
   find(accessKey: string): FoundIdentity | null {
     if (accessKey !== this.options.root.accessKey) {
       if (!this.loaded) throw this.notLoaded();
@@ -146,7 +155,7 @@ export class IamStore implements Identities, IamWriter {
     return this.loaded && this.options.register.isGood;
   }
 
-  /** Throws IamError with NotLoaded if the identities have not been read. */
+  /** The current identities. Throws IamError with NotLoaded if the identities have not been read. */
   get state(): IamState {
     if (!this.loaded) throw this.notLoaded();
     return this.current;
@@ -349,7 +358,8 @@ export class IamStore implements Identities, IamWriter {
 
   /**
    * Runs a change against the current state. Changes are serialized, so `work` must be short (see BATCH). Resolves when
-   * all reachable nodes have the change; `ChangeRegister.awaitRevocations` waits for the others.
+   * all reachable nodes have the change; `ChangeRegister.awaitRevocations` waits for the others. Throws what `work`
+   * throws, and WriteConflict if every attempt meets a concurrent change.
    */
   async change<T>(work: (change: IamChange) => Promise<T>, by?: Requester): Promise<T> {
     const { register } = this.options;

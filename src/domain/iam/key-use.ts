@@ -64,7 +64,7 @@ export class KeyUse {
   }
 }
 
-/** Without a document, recording begins today. */
+/** Returns the recorded days of use. Without a document, recording begins today. */
 function usesIn(stored: z.infer<typeof STORED> | null, today: number): { sinceDay: number; days: Map<string, number> } {
   return { sinceDay: stored?.sinceDay ?? today, days: new Map(stored?.days) };
 }

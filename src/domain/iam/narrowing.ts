@@ -9,7 +9,10 @@ export function hasEffect(document: JsonObject, effect: Effect): boolean {
   return statementsOf(document, effect).length > 0;
 }
 
-/** False only if `after` provably allows all that `before` allows, and denies nothing more. */
+/**
+ * Returns whether a policy change may take permissions away. The result is false only if `after` provably allows all
+ * that `before` allows, and denies nothing more.
+ */
 export function narrows(before: JsonObject, after: JsonObject): boolean {
   const steps = newSteps();
   const includes = (wide: JsonObject, narrow: JsonObject, effect: Effect): boolean => {
@@ -48,7 +51,7 @@ function termsOf({ Sid: _sid, Action: _action, Resource: _resource, ...terms }: 
   return terms;
 }
 
-/** An absent element is the one pattern "". */
+/** Returns a policy element as a list. An absent element is the one pattern "". */
 function patternsOf(element: unknown): string[] {
   return [element ?? ""].flat().map(String);
 }

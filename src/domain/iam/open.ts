@@ -115,7 +115,10 @@ function hasNone({ openId, ldap, certificates }: StsProviders): boolean {
   return openId.isEmpty && ldap === null && !certificates;
 }
 
-/** If the configuration of the providers cannot be read, there are none until a restart. */
+/**
+ * Builds the identity providers from their settings. If the configuration of the providers cannot be read, there are
+ * none until a restart.
+ */
 async function openProviders(
   { clock, log, trust }: IamNode,
   readSettings: () => Promise<ProviderSettings>,

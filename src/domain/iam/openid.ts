@@ -90,13 +90,19 @@ export class OpenIdProviders {
     return this.byName.map(({ config }) => config);
   }
 
-  /** Returns the URL of a provider's sign-in page, or "" if it has none. */
+  /**
+   * Returns the URL of a provider's sign-in page, or "" if it has none. Throws ProviderError if the provider is unknown
+   * or unavailable.
+   */
   async authorizationEndpoint(name: string): Promise<string> {
     const { authorizationUri } = await this.named(name).discover();
     return authorizationUri;
   }
 
-  /** Sends a grant to a provider's token endpoint with the client's credentials (RFC 6749, sections 4.1.3 and 6). */
+  /**
+   * Sends a grant to a provider's token endpoint with the client's credentials (RFC 6749, sections 4.1.3 and 6). Throws
+   * ProviderError if the provider is unknown or unavailable, or refuses the grant.
+   */
   requestTokens(name: string, grant: Readonly<Record<string, string>>): Promise<JsonObject> {
     return this.named(name).requestTokens(grant);
   }
@@ -112,7 +118,10 @@ export class OpenIdProviders {
     return new Map(this.byName.flatMap(({ config: { role } }) => (role === null ? [] : [[role.arn, role.policies]])));
   }
 
-  /** Verifies a token with the provider of the role. Without such a role, the provider that uses claims verifies it. */
+  /**
+   * Verifies a token with the provider of the role. Without such a role, the provider that uses claims verifies it.
+   * Throws ProviderError if the token is invalid, or if the provider is missing or unavailable.
+   */
   async verify(token: string, roleArn: string, accessToken: string): Promise<VerifiedToken> {
     const byRole = this.byName.find(({ config }) => config.role !== null && config.role.arn === roleArn);
     const provider = byRole ?? this.byName.find(({ config }) => config.role === null);

@@ -85,6 +85,7 @@ export class PasswordEnvelope {
     return out;
   }
 
+  /** Decrypts a payload. Throws SealError if the password is wrong or the payload is damaged. */
   async open(password: string, blob: Uint8Array, by?: Cancellation): Promise<Uint8Array> {
     if (blob.length < HEAD_BYTES + 16) throw new SealError("Malformed", "an encrypted payload is truncated");
 
@@ -95,7 +96,10 @@ export class PasswordEnvelope {
     return plain;
   }
 
-  /** The simulator replaces it, because the derivation runs on other threads and in real time. */
+  /**
+   * Derives the key from the password and the payload's salt. The simulator replaces it, because the derivation runs on
+   * other threads and in real time.
+   */
   protected async derive(
     head: Uint8Array,
     password: string,

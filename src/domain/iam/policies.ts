@@ -116,7 +116,10 @@ export function attachedTo(state: IamState, target: PolicyHolder): readonly stri
   return state.mapped(mappingOf(target), target.name);
 }
 
-/** Replaces the attached policies. An empty list detaches all. */
+/**
+ * Replaces the attached policies. An empty list detaches all. Throws IamError for an invalid holder or an unknown
+ * policy.
+ */
 export async function setAttached(iam: IamWriter, target: PolicyHolder, names: readonly string[]): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
@@ -167,8 +170,8 @@ function requireTarget(iam: IamWriter, state: IamState, { kind, name }: PolicyHo
   else if (kind === "group") requireGroup(state, name);
 }
 
-/** Throws IamError with NoSuchPolicy unless every named policy exists. */
-function requirePolicies(state: IamState, names: readonly string[]): void {
+/** Checks that every named policy exists. Throws IamError with NoSuchPolicy otherwise. */
+export function requirePolicies(state: IamState, names: readonly string[]): void {
   for (const name of names) {
     if (!state.policies.has(name)) throw new IamError("NoSuchPolicy", "The canned policy does not exist.");
   }

@@ -38,7 +38,7 @@ function narrowsInline(before: StoredIdentity, after: StoredIdentity): boolean {
   return held === null || narrows(held, wanted);
 }
 
-/** The same for the members of a group. `policies` are attached to it. */
+/** Returns what the members of a group lose by a change. `policies` are attached to the group. */
 export function lossOfGroup(
   state: IamState,
   before: StoredGroup,
@@ -57,19 +57,22 @@ export function lossOfGroup(
   return restrictionIf((someLeave && gives) || (someJoin && mayHave(state, policies, "Deny")));
 }
 
-/** The same for the holder of the policies `before`. */
+/** Returns what the holder of the policies `before` loses by getting the policies `after` instead. */
 export function lossOfMapping(state: IamState, before: readonly string[], after: readonly string[]): Loss {
   const removed = before.filter((policy) => !after.includes(policy));
   const added = after.filter((policy) => !before.includes(policy));
   return restrictionIf(mayHave(state, removed, "Allow") || mayHave(state, added, "Deny"));
 }
 
-/** The same for the holders of a policy. */
+/** Returns what the holders of a policy lose by a change of the policy. */
 export function lossOfPolicy(before: StoredPolicy, after: StoredPolicy): Loss {
   return restrictionIf(narrows(before.document, after.document));
 }
 
-/** A policy that is unknown here may have any effect at another site. */
+/**
+ * Returns whether any of the policies may have this effect. A policy that is unknown here may have any effect at
+ * another site.
+ */
 function mayHave(state: IamState, policies: readonly string[], effect: "Allow" | "Deny"): boolean {
   return policies.some((name) => {
     const policy = state.policies.get(name);

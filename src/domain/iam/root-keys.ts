@@ -45,7 +45,10 @@ export async function followRootName(iam: IamStore): Promise<Loop> {
   return loop;
 }
 
-/** MinIO records no name. If root had another one there, its keys are refused, and no client is told why. */
+/**
+ * Logs the service accounts whose parent is unknown. MinIO does not record root's name. If root had another name there,
+ * its keys are refused, and no client is told why.
+ */
 async function warnOfUnknownParents({ state, options: { root, log, clock } }: IamStore): Promise<void> {
   const pace = new Pace(clock);
   const unknown = new Map<string, { readonly first: string; keys: number }>();
@@ -74,8 +77,9 @@ async function recordedName(iam: IamStore): Promise<string | null> {
 }
 
 /**
- * Root's keys and the user's would have the same parent, and no later start could tell them apart. If the name is
- * recorded already, that has happened, and another name would give them all to the user.
+ * Refuses a name for root that a user already has. Root's keys and the user's would have the same parent, and no later
+ * start could tell them apart. If the name is recorded already, that has happened, and another name would give them all
+ * to the user.
  */
 async function refuseNameOfUser(iam: IamStore): Promise<void> {
   const name = iam.options.root.accessKey;

@@ -40,7 +40,10 @@ export function makingSessionOf({ claims }: StoredIdentity): string {
   return isObject(claim) ? String(claim["accessKey"]) : "";
 }
 
-/** The policy is part of it, because a link must not keep what its maker has lost. */
+/**
+ * Returns the tag that binds a link to its maker's secret key and policy. The policy is included because a link must
+ * not keep what its maker has lost.
+ */
 function makerTagOf({ secretKey, claims }: StoredIdentity): string {
   return createHmac("sha256", secretKey)
     .update(`sherd maker ${claims["sessionPolicy"] ?? ""}`)

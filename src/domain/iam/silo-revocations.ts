@@ -16,7 +16,10 @@ export class SiloRevocations {
   /** Group → member → when it was added. */
   private readonly addedNs = new Map<string, ReadonlyMap<string, bigint>>();
 
-  /** Called with the document of each user and group that is read, also with a tombstone. */
+  /**
+   * Records Silo's revocation times. Called with the document of each user and group that is read, also with a
+   * tombstone.
+   */
   note(kind: Holder, name: string, { revokedNs, addedNs }: SiloFields): void {
     if (revokedNs !== GO_ZERO_TIME) this.revokedNs[kind].set(name, revokedNs);
     if (addedNs.size > 0) this.addedNs.set(name, addedNs);

@@ -83,7 +83,8 @@ export async function assumeRole(
 }
 
 /**
- * AssumeRole needs no Allow. Only a Deny that names actions of STS counts: one of "*" on a bucket is about that bucket.
+ * Returns whether a policy denies AssumeRole. AssumeRole needs no Allow. Only a Deny that names actions of STS counts:
+ * one of "*" on a bucket is about that bucket.
  */
 function deniesAssumeRole({ policies }: Principal, given: ConditionValues, request: SessionRequest): boolean {
   const about = withStatements(policies, isAboutSts);
@@ -179,8 +180,9 @@ async function verified(
 }
 
 /**
- * Throws if a policy denies the session. A statement that does not name an action of STS sees only the duration, as on
- * MinIO. Otherwise a Deny of "*" that requires TLS for one bucket would also prevent signing in.
+ * Checks that no policy denies the session, and throws AccessDenied if one does. A statement that does not name an
+ * action of STS sees only the duration, as on MinIO. Otherwise a Deny of "*" that requires TLS for one bucket would
+ * also prevent signing in.
  */
 function requireNotDenied(policies: readonly Policy[], given: ConditionValues, request: SessionRequest): void {
   const denies = (isSelected: (statement: Statement) => boolean, others: ConditionValues): boolean => {

@@ -39,7 +39,7 @@ export function isSiteKey(accessKey: string): boolean {
   return accessKey.startsWith(SITE_KEY_PREFIX);
 }
 
-/** Throws IamError for an access key that only site replication may make or change. */
+/** Refuses, with IamError, an access key that only site replication may make or change. */
 export function requireNoSiteKey(accessKey: string): void {
   if (isSiteKey(accessKey)) {
     throw new IamError(
@@ -76,7 +76,10 @@ export interface UserChange {
   readonly isEnabled?: boolean | undefined;
 }
 
-/** Creates a user, or changes the secret key of an existing one, which ends its sessions and shared links. */
+/**
+ * Creates a user, or changes the secret key of an existing one, which ends its sessions and shared links. Throws
+ * IamError if either key is invalid, or if the access key belongs to root, a site, a service account or a session.
+ */
 export async function putUser(iam: IamWriter, accessKey: string, wanted: UserChange): Promise<void> {
   requireAccessKey(accessKey);
   requireNoSiteKey(accessKey);
@@ -208,7 +211,10 @@ export async function setUserStatus(iam: IamWriter, accessKey: string, isEnabled
   });
 }
 
-/** Adds members to a group, which is created if it does not exist. */
+/**
+ * Adds members to a group, which is created if it does not exist. Throws IamError if the group's name is invalid or a
+ * member is not a user.
+ */
 export async function addMembers(iam: IamWriter, group: string, members: readonly string[]): Promise<void> {
   if (!isGroupName(group)) {
     throw new IamError("InvalidGroupName", "The group's name is empty or holds characters that a name cannot have.");
@@ -228,7 +234,10 @@ export async function addMembers(iam: IamWriter, group: string, members: readonl
   });
 }
 
-/** Removes members from a group. Without members, removes the group itself, which must be empty. */
+/**
+ * Removes members from a group. Without members, removes the group itself, which must be empty. Throws IamError if the
+ * group or a user does not exist, or if the group to remove still has members.
+ */
 export async function removeMembers(iam: IamWriter, group: string, members: readonly string[]): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;

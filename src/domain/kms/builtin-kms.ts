@@ -30,8 +30,8 @@ export class BuiltinKms implements Kms {
   ) {}
 
   /**
-   * The keys are separated by commas or white space, and the first is the default. Returns null if one is not
-   * `<id>:<base64 of 32 bytes>`, or two have the same id.
+   * Parses a list of master keys. The keys are separated by commas or white space, and the first is the default.
+   * Returns null if one is not `<id>:<base64 of 32 bytes>`, or two have the same id.
    */
   static parse(text: string, deps: KmsDeps): BuiltinKms | null {
     const masters = new Map<string, Uint8Array>();

@@ -17,7 +17,10 @@ export interface KesIdentity {
   readonly key: string;
 }
 
-/** Returns null if the text is not an API key. A key always gives the same certificate, which does not expire. */
+/**
+ * Derives the client certificate from an API key of KES. Returns null if the text is not an API key. A key always gives
+ * the same certificate, which does not expire.
+ */
 export function identityOfApiKey(text: string): KesIdentity | null {
   if (!text.startsWith(PREFIX)) return null;
 

@@ -7,7 +7,7 @@ const NAME = "minio_cluster_kms";
 /** Prometheus gives up a scrape after 10 s by default. A silent KMS would then look like a node that is down. */
 const STATUS_TIMEOUT_MS = 3_000;
 
-/** Each scrape asks the KMS for its status. */
+/** Registers the KMS metrics. Each scrape asks the KMS for its status. */
 export function addKmsMetrics(
   metrics: Metrics,
   kms: Pick<CountedKms, "status" | "succeeded" | "refused" | "failed">,

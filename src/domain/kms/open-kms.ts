@@ -36,7 +36,10 @@ interface OpenKmsDeps extends KmsDeps {
   readonly trust: TrustStore;
 }
 
-/** Returns null if no KMS is configured. Servers are not contacted, because they may start later. */
+/**
+ * Creates the configured KMS, or returns null if there is none. Servers are not contacted, because they may start
+ * later. Throws KmsError if the settings are invalid, incomplete or contradictory.
+ */
 export async function openKms(options: KmsOptions, deps: OpenKmsDeps): Promise<Kms | null> {
   const configured = [options.kmsSecretKey !== null, options.kesEndpoint !== null, options.vaultEndpoint !== null];
   if (configured.filter(Boolean).length > 1) {
@@ -58,7 +61,7 @@ export async function openKms(options: KmsOptions, deps: OpenKmsDeps): Promise<K
   return kms;
 }
 
-/** Rejects KMS settings whose main setting is missing, because the operator wants encryption and would not get it. */
+/** Refuses KMS settings whose main setting is missing, because the operator wants encryption and would not get it. */
 function refuseLeftoverOptions(options: KmsOptions): void {
   const { kesKeyName, kesApiKey, kesCertFile, kesKeyFile } = options;
   if ([kesKeyName, kesApiKey, kesCertFile, kesKeyFile].some((value) => value !== null)) {

@@ -15,7 +15,8 @@ import { patchVersion } from "./patch-version.ts";
 
 /**
  * Returns the ACL and the version that has it. With `toChange`, a delete marker is reported as such even if the request
- * names no version.
+ * names no version. Throws ObjectError if the bucket or the version does not exist, or if the version is a delete
+ * marker.
  */
 export async function getObjectAcl(
   ctx: ObjectContext,

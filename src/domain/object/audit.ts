@@ -3,7 +3,10 @@ import type { ObjectAccess } from "#base/observe/targets/audit-entry.ts";
 import type { ObjectContext } from "./context/context.ts";
 import type { Caller } from "./context/types.ts";
 
-/** `operation` is the S3 operation with the same effect. What the server does on its own has no entry. */
+/**
+ * Records an access to an object in the audit log. `operation` is the S3 operation with the same effect. What the
+ * server does on its own has no entry.
+ */
 export function auditObject(
   { audit }: ObjectContext,
   by: Caller,

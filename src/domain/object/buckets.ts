@@ -20,7 +20,10 @@ import type { BucketInfo } from "./context/types.ts";
 import { belongsTo } from "./context/upload-owner.ts";
 import { addedRules, requireRightsToSend, tieredPrefixes } from "./sent-objects.ts";
 
-/** Creates a bucket. `options.own` has the initial documents that MinIO does not know (bucket/access-settings.ts). */
+/**
+ * Creates a bucket. `options.own` has the initial documents that MinIO does not know (bucket/access-settings.ts).
+ * Throws like `checkBucketName`, and BucketAlreadyOwnedByYou if the bucket exists.
+ */
 export async function createBucket(
   ctx: ObjectContext,
   name: string,
@@ -65,7 +68,10 @@ export async function deleteBucket(ctx: ObjectContext, name: string): Promise<vo
   await removeBucket(ctx, bucket);
 }
 
-/** Like `deleteBucket`, for a removal that another site has checked already. */
+/**
+ * Removes a bucket whose removal has been checked already, here or by another site. Throws NoSuchBucket if the bucket
+ * is gone, and BucketNotEmpty if it has versions or another program's files.
+ */
 export async function removeBucket(ctx: ObjectContext, bucket: Bucket): Promise<void> {
   const { name } = bucket;
   await ctx.hooks.beforeBucketRemoval(bucket);
@@ -124,7 +130,10 @@ export async function putVersioning(ctx: ObjectContext, name: string, versioning
   await ctx.buckets.setDocument(settingsTarget(ctx, bucket), "versioning", storedVersioning(versioning));
 }
 
-/** Sets the object lock configuration. The bucket must be versioned. Object lock cannot be turned off again. */
+/**
+ * Sets the object lock configuration. Object lock cannot be turned off again. Throws InvalidBucketState unless
+ * versioning is enabled for all keys.
+ */
 export async function putLockConfiguration(
   ctx: ObjectContext,
   name: string,

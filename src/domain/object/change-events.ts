@@ -13,8 +13,8 @@ export interface ChangeDetails {
 }
 
 /**
- * Replicas have no events, as in MinIO, unless any user could have sent them to avoid one. Lifecycle publishes its own,
- * because it must do so before the commit.
+ * Returns the events of a committed change. Replicas have no events, as in MinIO, unless any user could have sent them
+ * to avoid one. Lifecycle publishes its own, because it must do so before the commit.
  */
 export function eventsOf(committed: CommittedChange, { versionOf, shown }: ChangeDetails): ObjectEvent[] {
   const { bucket, key, by, origin, cause, kind, change, after } = committed;

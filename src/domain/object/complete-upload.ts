@@ -153,7 +153,10 @@ async function repeatedResponse(
   };
 }
 
-/** The sender of a replica that is here already takes the refusal for success, and does not abort its upload. */
+/**
+ * Aborts the upload of a refused replica. The sender of a replica that is here already takes the refusal for success,
+ * and does not abort its upload.
+ */
 async function discard(ctx: ObjectContext, { bucket, key, uploadId }: CompleteUploadRequest): Promise<void> {
   const state = await ctx.store.openUpload(bucket, key, uploadId);
   if (state !== null) await ctx.store.abortUpload(state.ref);
@@ -304,8 +307,8 @@ function pickParts(
 }
 
 /**
- * Throws unless the request lists the upload's checksum for a part. Uploads with a checksum of the full object do not
- * require it, but no other algorithm is accepted.
+ * Checks that the request lists the upload's checksum for a part, and throws ObjectError otherwise. Uploads with a
+ * checksum of the full object do not require it, but no other algorithm is accepted.
  */
 function requirePartChecksum(
   { algorithm, type }: DeclaredChecksum,
@@ -360,7 +363,7 @@ function foldChecksums(
   return { algorithm, type, value, parts: parts.length, partValues, trailing: false };
 }
 
-/** Throws if the request has a checksum of another type than the upload's. Without one the type means nothing. */
+/** Refuses, with InvalidRequest, a checksum of another type than the upload's. A type without a checksum is ignored. */
 function requireType({ checksum, checksumType }: CompleteUploadRequest, declared: DeclaredChecksum | null): void {
   if (checksum === null || checksumType === null || declared === null || checksumType === declared.type) return;
   throw new ObjectError(
@@ -370,8 +373,8 @@ function requireType({ checksum, checksumType }: CompleteUploadRequest, declared
 }
 
 /**
- * Throws if the request's checksum differs from the computed one. As on AWS, it is only compared if the upload declares
- * an algorithm.
+ * Compares the request's checksum with the computed checksum, and throws ChecksumMismatch if they differ. As on AWS, it
+ * is only compared if the upload declares an algorithm.
  */
 function requireChecksum({ checksum }: CompleteUploadRequest, record: ChecksumRecord | null): void {
   if (checksum === null) return;

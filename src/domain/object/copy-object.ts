@@ -102,7 +102,10 @@ function isOntoItself({ bucket, key, source }: CopyObjectRequest): boolean {
   return bucket === source.bucket && key === source.key;
 }
 
-/** False if the request asks for something that only new bytes can give. linked-content.ts compares the codings. */
+/**
+ * Returns whether a copy may keep the stored bytes, as far as the request is concerned. linked-content.ts compares the
+ * codings.
+ */
 function mayKeepBytes(request: CopyObjectRequest, { checksum, encryption }: VersionInfo): boolean {
   if (!isOntoItself(request)) return false;
 
@@ -119,9 +122,9 @@ export function copiedMetadata({ metadata }: Pick<VersionInfo, "metadata">): Map
 }
 
 /**
- * Throws if an object is copied onto itself without any change. Naming a storage class counts as a change, even if it
- * is the current one. So does a default encryption of the bucket, because a copy is the way to apply it to existing
- * objects. The request's conditions are checked first.
+ * Refuses, with InvalidCopy, a copy of an object onto itself without any change. Naming a storage class counts as a
+ * change, even if it is the current one. So does a default encryption of the bucket, because a copy is the way to apply
+ * it to existing objects. The request's conditions are checked first.
  */
 function requireChange(request: CopyObjectRequest, info: VersionInfo, bucket: Bucket): void {
   if (!isOntoItself(request)) return;

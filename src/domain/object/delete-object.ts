@@ -95,8 +95,9 @@ async function remove(
 }
 
 /**
- * In a group of sites, a client can delete a version that is still on its way here. The tombstone stops it, and takes
- * the delete to the other sites. Returns null if the delete has no effect.
+ * Returns the tombstone for the delete of a version that is not here. In a group of sites, a client can delete a
+ * version that is still on its way here. The tombstone stops it, and takes the delete to the other sites. Returns null
+ * if the delete has no effect.
  */
 function purgeOfAbsent(
   ctx: ObjectContext,
@@ -118,7 +119,10 @@ function purgesAbsent(ctx: ObjectContext, bucket: Bucket, { versionId, condition
   return !hasWriteConditions(conditions) && !hasObjectLock(bucket) && ctx.hooks.hasOtherSites();
 }
 
-/** A delete of nothing has an event too: it may be the retry of one that ended between its commit and its event. */
+/**
+ * Publishes the NoOP event. A delete of nothing has an event too: it may be the retry of one that ended between its
+ * commit and its event.
+ */
 function publishNoOp(ctx: ObjectContext, bucket: Bucket, request: DeleteObjectRequest): Promise<void> | undefined {
   const { key, by, versionId, origin = "client" } = request;
   if (origin !== "client" || !ctx.hooks.events.isWanted(bucket)) return undefined;
@@ -134,15 +138,15 @@ function damagedKeyPolicyOf({ conditions }: DeleteObjectRequest, bucket: Bucket)
   return bucket.versioning.status === "" ? "remove" : "quarantine";
 }
 
-/** Throws if the version is under retention or legal hold. */
+/** Checks that neither a retention nor a legal hold protects the version, and throws ObjectError otherwise. */
 function requireUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, current: StoredVersion): void {
   if (isProtected(current.metaUsr, ctx.time.nowMs(), request.bypassGovernance)) throw locked(ctx, current);
 }
 
 /**
- * Throws unless the conditions allow the deletion. If-Match requires that the key exists, also with `*`
- * (docs/reference/s3.md §4.1). Conditions on size and time hold if the key does not exist, as on AWS. A delete marker
- * counts as existing for `*`, but has no ETag, size or time that could match.
+ * Checks the conditions of a deletion, and throws PreconditionFailed if one does not hold. If-Match requires that the
+ * key exists, also with `*` (docs/reference/s3.md §4.1). Conditions on size and time hold if the key does not exist, as
+ * on AWS. A delete marker counts as existing for `*`, but has no ETag, size or time that could match.
  */
 function requireDeletable(conditions: Conditions, current: StoredVersion | null, etagOf: EtagOf): void {
   if (current === null && conditions.ifMatch === undefined) return;

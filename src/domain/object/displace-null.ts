@@ -23,7 +23,7 @@ const ATTEMPTS = 7;
 
 /** The null version needs a durable copy before it is replaced. */
 class NotDisplaced extends Error {
-  /** `copy`: null = it is missing or outdated. */
+  /** Reports a null version that is in the way. `copy` is null if the version's copy is missing or stale. */
   constructor(readonly copy: StoredVersion | null) {
     super();
   }
@@ -35,7 +35,10 @@ class NotDisplaced extends Error {
  */
 export type RequireVacant = (versionId: string, versionOf: VersionLookup) => void;
 
-/** Runs `commit`. If its `requireVacant` finds a null version in the way, copies that and runs `commit` again. */
+/**
+ * Runs `commit`. If its `requireVacant` finds a null version in the way, copies that and runs `commit` again. Throws
+ * QuorumError if the null version keeps changing.
+ */
 export async function displacingNull<T>(
   ctx: ObjectContext,
   bucket: Bucket,
@@ -126,7 +129,10 @@ function catchUp(ctx: ObjectContext, held: StoredVersion, copy: StoredVersion): 
   return { ...merged, kind: "patch", versionId: copy.versionId, metaSys };
 }
 
-/** The copy has its data on the drives, and cannot resume an upload that was begun under the id "null". */
+/**
+ * Returns the change that stores a null version under its derived id. The copy has its data on the drives, and cannot
+ * resume an upload that was begun under the id "null".
+ */
 function copyOf(held: StoredVersion, staged: Staged): VersionChange {
   const metaUsr = new Map(held.metaUsr);
   for (const name of [RESTORE_KEY, RESTORE_DAYS_KEY]) metaUsr.delete(name);

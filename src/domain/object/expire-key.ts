@@ -44,10 +44,10 @@ export interface LifecycleTarget {
 
 /** Receives the steps as they are committed, so that those before a failure are counted too. */
 export interface StepSink {
-  /** `isRemoved`: false if the version stays as a noncurrent one. */
+  /** Reports a completed step. `isRemoved` is false if the version stays as a noncurrent version. */
   done(key: string, step: LifecycleStep, isRemoved: boolean): void;
   held(key: string, step: LifecycleStep): void;
-  /** The version is due for a tier. */
+  /** Reports that a version is due for a tier. */
   moving?(key: string, move: Move): void;
 }
 

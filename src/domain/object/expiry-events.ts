@@ -29,7 +29,10 @@ export function expiryIntents(bucket: Bucket, key: string, { stored, steps, chan
   });
 }
 
-/** A rule that removes all versions has one event, with the last of them. */
+/**
+ * Returns the event name for a lifecycle step, or null. A rule that removes all versions has one event, with the last
+ * of them.
+ */
 function nameOf(action: LifecycleStep["action"], { isLatest, isDeleteMarker }: StoredVersion): string | null {
   if (action !== "remove-all") {
     return isDeleteMarker ? "s3:ObjectRemoved:DeleteMarkerCreated" : "s3:ObjectRemoved:Delete";

@@ -102,8 +102,8 @@ class SingleVersionReader implements VersionReader {
 }
 
 /**
- * Throws DeleteMarker if the version is a delete marker. The error's details have its id and time for the response
- * headers.
+ * Checks that the version is not a delete marker. Throws DeleteMarker otherwise. The error's details have its id and
+ * time for the response headers.
  */
 export function requireVisible(version: StoredVersion, versionId: string | undefined): void {
   if (!version.isDeleteMarker) return;
@@ -124,13 +124,15 @@ export function requireVisible(version: StoredVersion, versionId: string | undef
 
 type VersionName = Pick<ObjectTarget, "bucket" | "key"> & { readonly versionId?: string | undefined };
 
-/** Like `Store.readVersion`. Throws if the request of this context may not use the version. */
+/**
+ * Reads a version's metadata, like `Store.readVersion`. Throws if the request of this context may not use the version.
+ */
 export function readChecked(ctx: ObjectContext, place: VersionName): Promise<StoredVersion | null> {
   const reading = ctx.store.readVersion(place.bucket, place.key, place.versionId);
   return ctx.versionChecks === undefined ? reading : checkedVersion(ctx, place, reading);
 }
 
-/** Like `Store.openVersion`. Throws if the request of this context may not use the version. */
+/** Opens a version, like `Store.openVersion`. Throws if the request of this context may not use the version. */
 export function openChecked(ctx: ObjectContext, place: VersionName): Promise<VersionReader | null> {
   const opening = ctx.store.openVersion(place.bucket, place.key, place.versionId);
   return ctx.versionChecks === undefined ? opening : checkedReader(ctx, place, opening);

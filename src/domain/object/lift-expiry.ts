@@ -22,7 +22,10 @@ class HiddenByExpiry extends Error {
   }
 }
 
-/** Call it under the key's lock, within `liftingExpiry`, before a replica of `modTimeNs` is stored. */
+/**
+ * Checks that no expiry marker would wrongly hide a replica, and throws HiddenByExpiry otherwise. Call it under the
+ * key's lock, within `liftingExpiry`, before a replica of `modTimeNs` is stored.
+ */
 export function requireUnhidden(bucket: Bucket, modTimeNs: bigint, versionOf: VersionLookup): void {
   const hasHadLifecycle = bucket.lifecycle.length > 0 || bucket.metadata.updatedAt.lifecycle > 0n;
   if (hasHadLifecycle && versionOf.all().some((version) => hidesUnexpired(version, modTimeNs))) {
@@ -30,7 +33,10 @@ export function requireUnhidden(bucket: Bucket, modTimeNs: bigint, versionOf: Ve
   }
 }
 
-/** Runs `commit`. If its `requireUnhidden` finds a marker in the way, removes that and runs `commit` again. */
+/**
+ * Runs `commit`. If its `requireUnhidden` finds a marker in the way, removes that and runs `commit` again. Throws
+ * QuorumError if the key keeps expiring.
+ */
 export async function liftingExpiry<T>(
   ctx: ObjectContext,
   bucket: Bucket,

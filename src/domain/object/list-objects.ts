@@ -37,7 +37,10 @@ export function behindMarker(
   return at < 0 ? marker : marker.slice(0, at + delimiter.length);
 }
 
-/** A full page takes milliseconds to collect and as long again to serialize, so listings yield to other work first. */
+/**
+ * Lists one page. A full page takes milliseconds to collect and as long again to serialize, so listings yield to other
+ * work first.
+ */
 async function pageOf({ clock, store }: ObjectContext, request: ListRequest): Promise<ListPage> {
   await clock.yieldNow();
   request.signal.throwIfAborted();

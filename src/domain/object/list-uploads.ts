@@ -23,7 +23,10 @@ interface Entry extends UploadCursor {
   readonly upload: UploadInfo | null;
 }
 
-/** `pause` yields to other requests, and throws if the client has disconnected. */
+/**
+ * Returns a page of a bucket's multipart uploads. Throws ObjectError if the bucket does not exist or the two markers do
+ * not fit together. `pause` yields to other requests, and throws if the client has disconnected.
+ */
 export async function listUploads(
   ctx: ObjectContext,
   request: ListUploadsRequest,

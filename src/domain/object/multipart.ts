@@ -81,7 +81,10 @@ type NewUpload = Omit<CreateUploadRequest, "metadata" | "tagging" | "lock"> & {
   readonly metaUsr: ReadonlyMap<string, string>;
 };
 
-/** Stores an upload whose version id, metadata and coding are decided. */
+/**
+ * Stores an upload whose version id, metadata and coding are decided. Throws ObjectError if the checksum's algorithm
+ * and type do not fit together.
+ */
 export async function beginUpload(
   ctx: ObjectContext,
   bucket: Bucket,
@@ -287,8 +290,8 @@ async function storePart(
 }
 
 /**
- * Throws unless the part has the checksum algorithm that the upload declares. If the upload declares a checksum of the
- * full object, a part may have none, because the server computes it.
+ * Checks that the part has the checksum algorithm that the upload declares. Throws InvalidRequest otherwise. If the
+ * upload declares a checksum of the full object, a part may have none, because the server computes it.
  */
 function requireAlgorithm(declared: ReturnType<typeof uploadChecksum>, given: ChecksumName | null): void {
   if (declared === null || given === declared.algorithm || (given === null && declared.type === "FULL_OBJECT")) return;
@@ -301,7 +304,10 @@ function requireAlgorithm(declared: ReturnType<typeof uploadChecksum>, given: Ch
   );
 }
 
-/** Like `uploadPart`, with a byte range of an existing version as the body. */
+/**
+ * Stores a byte range of an existing version as a part. Throws like `uploadPart`, and ObjectError if the source cannot
+ * be opened or the range exceeds it.
+ */
 export async function uploadPartCopy(
   ctx: ObjectContext,
   request: UploadPartCopyRequest,
@@ -310,8 +316,8 @@ export async function uploadPartCopy(
 }
 
 /**
- * Throws if a range exceeds the source. As on AWS, the error is another one if the range even begins after the source's
- * end.
+ * Checks that a range lies within the source, and throws ObjectError otherwise. As on AWS, the error is another one if
+ * the range even begins after the source's end.
  */
 function requireWithin(range: { readonly first: number; readonly last: number }, sizeBytes: number): void {
   if (range.first >= sizeBytes) {
@@ -403,7 +409,10 @@ function partInfo(part: UploadPart, algorithm: ChecksumName | null): PartInfo {
   };
 }
 
-/** Aborts an upload. `initiatedMs` is the time at which it must have begun, compared by the second, or null. */
+/**
+ * Aborts an upload. `initiatedMs` is the time at which it must have begun, compared by the second, or null. Throws
+ * NoSuchUpload if the upload does not exist, and PreconditionFailed if it began at another time.
+ */
 export async function abortUpload(
   ctx: ObjectContext,
   request: ObjectTarget & { readonly uploadId: string; readonly initiatedMs: number | null },

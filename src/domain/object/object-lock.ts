@@ -48,7 +48,10 @@ export function retentionStartMs({ clock, time }: ObjectContext): number {
   return Math.max(clock.nowMs(), time.earliestDateMs ?? 0);
 }
 
-/** Throws if the client wants a lock and the bucket has no object lock. Called before the body is read. */
+/**
+ * Refuses, with InvalidRequest, a retention or legal hold in a bucket without object lock. Called before the body is
+ * read.
+ */
 export function requireLockable(bucket: Bucket, requested: RequestedLock): void {
   if ((requested.retention !== null || requested.legalHold !== null) && !hasObjectLock(bucket)) {
     throw new ObjectError("InvalidRequest", "Bucket is missing Object Lock Configuration", { bucket: bucket.name });
@@ -60,7 +63,7 @@ export function readsForWrite(bucket: Bucket, versionId: string, conditions: Con
   return hasWriteConditions(conditions) || (versionId === NULL_VERSION && hasObjectLock(bucket)) ? "latest" : "none";
 }
 
-/** Throws if the write would replace a locked null version. No permission allows that. */
+/** Refuses, with ObjectError, a write that would replace a locked null version. No permission allows that. */
 export function requireReplaceable(ctx: ObjectContext, versionId: string, versionOf: VersionLookup): void {
   const replaced = versionId === NULL_VERSION ? versionOf(versionId) : null;
   if (replaced !== null && isProtected(replaced.metaUsr, ctx.time.nowMs(), false)) throw locked(ctx, replaced);
@@ -75,7 +78,10 @@ export function locked({ time, clock }: ObjectContext, { versionId, metaUsr }: S
   });
 }
 
-/** Returns the version whose retention or legal hold is requested. */
+/**
+ * Returns the version whose retention or legal hold is requested. Throws like `getTagging`, and InvalidRequest if the
+ * bucket has no object lock.
+ */
 export async function lockedVersion(ctx: ObjectContext, request: TaggingRequest): Promise<VersionInfo> {
   const info = await getTagging(ctx, request);
   await lockBucket(ctx, request);
@@ -90,7 +96,11 @@ async function lockBucket(ctx: ObjectContext, request: TaggingRequest): Promise<
   }
 }
 
-/** Sets the retention, or removes it if it is null. Returns the id of the changed version. */
+/**
+ * Sets the retention, or removes it if it is null. Returns the id of the changed version. Throws ObjectError if the
+ * date is in the past, if the current retention forbids the change, or if a version in a tier may not come under
+ * COMPLIANCE.
+ */
 export async function putRetention(
   ctx: ObjectContext,
   request: LockChange & { readonly retention: Retention | null; readonly bypassGovernance: boolean },

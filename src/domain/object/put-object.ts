@@ -154,7 +154,10 @@ async function commitContent(
   };
 }
 
-/** Throws if the write is not allowed, whatever its content is. */
+/**
+ * Makes the checks that do not need the content. Throws EntityTooLarge above the size limit, and InvalidRequest for a
+ * lock in a bucket without object lock.
+ */
 function requireAdmissible(bucket: Bucket, { body, lock }: PutObjectRequest): void {
   if (body.sizeBytes > OBJECT_BYTES_MAX) {
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
@@ -174,7 +177,10 @@ export function fullChecksum({ algorithm, value }: { algorithm: ChecksumName; va
   };
 }
 
-/** Throws unless the conditions allow the write. */
+/**
+ * Checks the conditions of a write. Throws NoSuchKey if they need an object that does not exist, and PreconditionFailed
+ * if a condition does not hold.
+ */
 export function requireConditions<V extends Pick<StoredVersion, "isDeleteMarker" | "modTimeNs">>(
   conditions: Conditions,
   current: V | null,

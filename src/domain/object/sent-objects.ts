@@ -12,8 +12,8 @@ import { ObjectError } from "./context/errors.ts";
 import { mayReadBelow } from "./context/user-rights.ts";
 
 /**
- * Throws AccessDenied unless the caller of the context's request may list and read everything below these prefixes.
- * The server itself has no caller, and may send anything.
+ * Checks that the caller of the context's request may list and read everything below these prefixes. Throws
+ * AccessDenied otherwise. The server itself has no caller, and may send anything.
  */
 export async function requireRightsToSend(
   ctx: ObjectContext,

@@ -195,13 +195,18 @@ export class VersionWrite {
     return this.ctx.hooks.isEmpty ? this.bucket : (this.ctx.buckets.known(this.target.bucket) ?? this.bucket);
   }
 
-  /** A version that readers no longer see does not exist for conditions and changes of metadata either. */
+  /**
+   * Returns the latest version, or null if it has expired. A version that readers no longer see does not exist for
+   * conditions and changes of metadata either.
+   */
   private unlessExpired(latest: StoredVersion | null): StoredVersion | null {
     if (latest === null) return null;
     return isExpired(this.ctx, expiryOfVersion(this.ctx, this.bucket, this.target.key, latest)) ? null : latest;
   }
 
-  /** Throws Postponed if the change would drop a reference to data in a tier that the tier journal does not have. */
+  /**
+   * Checks that the tier journal has every reference to remote data that the change drops. Throws Postponed otherwise.
+   */
   private requireReleased(change: VersionChange, current: StoredVersion | null, versionOf: VersionLookup): void {
     if (change.kind === "patch" || change.kind === "patch-versions") return;
     const remotes = (change.kind === "delete-versions" ? change.versionIds : [change.versionId]).flatMap((id) => {
@@ -213,8 +218,9 @@ export class VersionWrite {
   }
 
   /**
-   * Throws Postponed if the patch puts a version in a tier under COMPLIANCE, and its recall is not journaled. A client
-   * is refused before this. A replica is not, because its version would then have no lock at all.
+   * Checks that a recall is journaled where the patch needs one. Throws Postponed if the patch puts a version in a tier
+   * under COMPLIANCE, and its recall is not journaled. A client is refused before this. A replica is not, because its
+   * version would then have no lock at all.
    */
   private requireRecalled({ versionId, metaUsr }: VersionPatch, versionOf: VersionLookup): void {
     const isCompliance = metaUsr?.get(LOCK_MODE_KEY)?.toUpperCase() === "COMPLIANCE";
@@ -294,7 +300,10 @@ function obstacleIn(error: unknown): Obstacle | null {
   return isRolledBack && error.detail.lacksBucket === true ? { kind: "missing bucket" } : null;
 }
 
-/** A batch that was cut to one version for a hook still reports which versions it has removed. */
+/**
+ * Returns the result of a commit as the caller expects it. A batch that was cut to one version for a hook still reports
+ * which versions it has removed.
+ */
 function reported(kind: VersionChange["kind"], committed: Committed): Committed {
   return kind === "delete-versions" ? { removed: [committed.versionId], ...committed } : committed;
 }
@@ -304,7 +313,10 @@ function hasVersionChecks(permit: Permit | undefined): boolean {
   return (permit?.versionChecks?.length ?? 0) > 0;
 }
 
-/** Throws if the caller may not change the key as it is now. Call it under the key's lock. */
+/**
+ * Repeats the permit's version checks on the key as it is now, and throws if the caller may not change the key. Call it
+ * under the key's lock.
+ */
 export function requireChangeable({ bucket, key, by }: ObjectTarget, versionOf: VersionLookup): void {
   for (const check of by.permit?.versionChecks ?? []) {
     if (check.bucket !== bucket || check.key !== key) continue;

@@ -13,7 +13,10 @@ export class Aggregate {
   private total: Numeric = 0;
   private extreme: Value = null;
 
-  /** If `argument` is null, all records count, as for COUNT(*). `untyped`: see compile-condition.ts. */
+  /**
+   * Creates an aggregate. If `argument` is null, all records count, as for COUNT(*). See compile-condition.ts for
+   * `untyped`.
+   */
   constructor(
     private readonly name: AggregateName,
     private readonly argument: Evaluate | null,

@@ -81,7 +81,10 @@ export class RowGroupFilter {
     };
   }
 
-  /** Returns undefined if the expression reads a column, or fails. A record that reaches it reports that failure. */
+  /**
+   * Evaluates a constant expression. Returns undefined if the expression reads a column, or fails. A record that
+   * reaches it reports that failure.
+   */
   private constantOf(expression: Expression): Value {
     const columns = { ...ANY_COLUMNS, untyped: false };
     try {

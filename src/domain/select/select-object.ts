@@ -46,15 +46,18 @@ export interface SelectProgress {
 type Counts = { -readonly [Name in keyof SelectProgress]: number };
 
 export interface SelectReceiver {
-  /** Called before the object's content is read. */
+  /** Receives the version before its content is read. */
   opened?(info: VersionInfo): void;
   /** Takes a block of the output. */
   records(text: string): Promise<void>;
-  /** Called after each piece of the input. */
+  /** Receives the counts after each piece of the input. */
   progress(progress: SelectProgress): Promise<void>;
 }
 
-/** Runs a statement and passes the output to `receiver`. Returns the final counts. */
+/**
+ * Runs a statement and passes the output to `receiver`. Returns the final counts. Throws like `openObject`, and
+ * SelectError if the input cannot be parsed or the statement fails on it.
+ */
 export async function selectObject(
   ctx: ObjectContext,
   request: SelectObjectRequest,

@@ -73,7 +73,10 @@ class Scan {
     return { columns, filter: new RowGroupFilter(statement.where, columns, nowMs) };
   }
 
-  /** It also checks the number of rows against the first column, which COUNT(*) would not read otherwise. */
+  /**
+   * Returns whether a row group begins within the scan range. It also checks the number of rows against the first
+   * column, which COUNT(*) would not read otherwise.
+   */
   private isInRange(group: RowGroup): boolean {
     const { range } = this.query;
     const { offset } = group.chunk(0);

@@ -51,7 +51,7 @@ export function describedVerdict({ state, headline, problems }: HealthVerdict) {
   return { state, headline, problems: kept, omittedProblems: problems.length - kept.length };
 }
 
-/** For example "[DEGRADED] sherd at paris: …". */
+/** Returns the subject line of an alert, such as "[DEGRADED] sherd at paris: …". */
 export function subjectOf({ type, state, site, node, headline, problems }: Alert): string {
   const [problem] = state === "safe" ? problems : [];
   const label = problem === undefined ? LABELS[state] : "ATTENTION";
@@ -75,7 +75,7 @@ export function textOf(alert: Alert): string {
   return lines.join("\n");
 }
 
-/** Chat services show `text`, and ignore the other fields. */
+/** Formats an alert for a webhook. Chat services show `text`, and ignore the other fields. */
 export function webhookBodyOf(alert: Alert): string {
   return JSON.stringify({ text: textOf(alert), ...alert });
 }

@@ -52,7 +52,7 @@ export class Courier {
     this.loop.start();
   }
 
-  /** Call it when there is a new alert. A backoff goes on. */
+  /** Starts the delivery of a new alert, unless the courier is backing off after a failure. */
   wake(): void {
     if (this.failures === 0) this.loop.wake();
   }

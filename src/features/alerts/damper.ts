@@ -44,7 +44,7 @@ export class Damper {
   /** For how long the store has been catching up, with nothing else wrong. */
   private healingMs = 0;
 
-  /** `delayMs`: how long a change must last. */
+  /** Creates a damper that reports a change once the change has lasted for `delayMs`. */
   constructor(private readonly delayMs: number) {}
 
   /** Returns what is announced from now on, or null if no alert is due. */
@@ -98,7 +98,10 @@ export class Damper {
   }
 }
 
-/** Empty if the store only catches up. Lost versions have no drive to blame. */
+/**
+ * Returns the endpoints of the broken drives, or the state if no drive is to blame, as for lost versions. The set is
+ * empty if the store only catches up.
+ */
 function causesOf({ state, drives }: HealthVerdict): ReadonlySet<string> {
   const broken = drives.filter((drive) => drive.state !== "catching-up").map(({ endpoint }) => endpoint);
   return new Set(broken.length === 0 && state !== "degraded" ? [state] : broken);

@@ -41,7 +41,10 @@ export class Election {
     return this.role === "leader" && (this.ledRounds >= SETTLING_ROUNDS || this.peers.others.length === 0);
   }
 
-  /** A leader stays until it stops responding. Then the lowest number follows it, and of two leaders that one stays. */
+  /**
+   * Runs one round of the election. A leader stays until it stops responding. Then the lowest number follows it, and of
+   * two leaders that one stays.
+   */
   async round(): Promise<void> {
     if (this.role === "idle") this.role = "follower";
     // While all is well, a follower makes one call, however many nodes there are.
@@ -63,7 +66,7 @@ export class Election {
     await this.exchange(this.peers.others);
   }
 
-  /** Until the next round. */
+  /** Withdraws from the election until the next round. */
   withdraw(): void {
     this.role = "idle";
     this.ledRounds = 0;

@@ -70,7 +70,10 @@ export class AlertLedger {
     for (const entry of entries) if (this.isKept(entry.name) && isNewer(entry, this.of(entry.name))) this.set(entry);
   }
 
-  /** Otherwise a receiver that gets the name of an earlier one would get its alerts. */
+  /**
+   * Drops the entries of removed receivers. Otherwise a receiver that gets the name of an earlier one would get its
+   * alerts.
+   */
   forgetRemoved(): void {
     for (const name of this.entries.keys()) {
       if (this.isKept(name)) continue;
@@ -115,8 +118,9 @@ export class AlertLedger {
 }
 
 /**
- * After a partition, the side that has reached the receiver last wins, because its entry is what the receiver believes.
- * Otherwise a node that was cut off would deliver its view, that nothing can be read, when it is back.
+ * Returns whether an entry supersedes the known entry. After a partition, the side that has reached the receiver last
+ * wins, because its entry is what the receiver believes. Otherwise a node that was cut off would deliver its view, that
+ * nothing can be read, when it is back.
  */
 function isNewer(entry: LedgerEntry, known: LedgerEntry): boolean {
   return entry.sentMs === known.sentMs ? entry.changedMs > known.changedMs : entry.sentMs > known.sentMs;

@@ -6,7 +6,10 @@ import { Alerts } from "./alerts.ts";
 import { addAlertMetrics } from "./metrics.ts";
 import { checkValues, networkSender } from "./receivers.ts";
 
-/** `verdict` gathers the health of all nodes. Throws SettingsError if a variable has an invalid value. */
+/**
+ * Opens the node's alerts. `verdict` gathers the health of all nodes. Throws SettingsError if a variable has an invalid
+ * value.
+ */
 export function openAlerts(
   node: Node,
   config: ConfigStore,

@@ -79,7 +79,9 @@ export function networkSender(trust: TrustStore, destinations: Destinations): Se
   };
 }
 
-/** The errors of mail servers quote their responses, which may quote the login. */
+/**
+ * Redacts and shortens an error message. The errors of mail servers quote their responses, which may quote the login.
+ */
 function printable(reason: string, user: string, password: string): string {
   const encoded = [`\0${user}\0${password}`, password].map((text) => Buffer.from(text).toString("base64"));
   const secrets = password === "" ? [] : [...encoded, password];

@@ -150,7 +150,7 @@ export class BatchJobs {
     return this.runner.stop();
   }
 
-  /** One at a time, or a burst of requests would all find room. */
+  /** Stores a new job if there is room. Jobs are created one at a time, or a burst of requests would all find room. */
   private async create(record: JobRecord, confirm: () => void): Promise<void> {
     const client = { user: record.user, address: "" };
     await this.creating.acquire(1, client);
@@ -163,7 +163,10 @@ export class BatchJobs {
     }
   }
 
-  /** A job of a newer release is left to that release, and stops no other. */
+  /**
+   * Reads a job, or returns null if it is missing or of a newer release. A job of a newer release is left to that
+   * release, and stops no other.
+   */
   private async readKnown(id: string): Promise<JobRecord | null> {
     const record = await this.store.read(id).catch(newerOrThrow);
     if (!(record instanceof NewerDocumentError)) return record;
@@ -186,7 +189,10 @@ export class BatchJobs {
     return records.filter(({ isNotified }) => !isNotified);
   }
 
-  /** No more jobs than there are free slots, because the choice depends on which ones are running by then. */
+  /**
+   * Chooses the jobs to start. It chooses no more jobs than there are free slots, because each choice depends on the
+   * jobs that are running at that time.
+   */
   private async due(share: TaskShare): Promise<TaskId[]> {
     if (!share.owns(WHOLE_STORE)) return [];
 

@@ -127,7 +127,10 @@ export class Execution {
     }
   }
 
-  /** The owner chooses the delay. A job whose key is revoked meanwhile must not keep its slot for that long. */
+  /**
+   * Waits before a retry, and keeps checking the job's owner. The owner chooses the delay. A job whose key is revoked
+   * meanwhile must not keep its slot for that long.
+   */
   private async backOff(attempt: number): Promise<void> {
     const { clock, retry, signal } = this.deps;
     const firstMs = retry.delay || RETRY.delayMs;

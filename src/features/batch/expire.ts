@@ -56,7 +56,10 @@ function dueVersions(context: TaskContext, rules: readonly ExpireRule[], key: st
   return rule === undefined ? [] : versions.slice(rule.purge.retainVersions).reverse();
 }
 
-/** The latest version goes last and alone, and stays if an older one does. So no older version is ever uncovered. */
+/**
+ * Removes the due versions of a key. The latest version goes last and alone, and stays if an older one does. So no
+ * older version is ever uncovered.
+ */
 async function expire(
   context: TaskContext,
   rules: readonly ExpireRule[],

@@ -7,7 +7,7 @@ export const UNFINISHED_MAX = { total: 100, ofUser: 75 } as const;
 
 type Job = Pick<JobRecord, "id" | "user" | "state">;
 
-/** Throws BatchError if `user` may not add a job to these. */
+/** Enforces the limits on unfinished jobs. Throws BatchError if `user` may not add another job. */
 export function requireRoom(jobs: readonly Job[], user: string): void {
   const unfinished = jobs.filter(({ state }) => state === "running");
   const own = unfinished.filter((job) => job.user === user);

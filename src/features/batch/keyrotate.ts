@@ -41,7 +41,10 @@ export function encryptionOf({ encryption: { type, key, context } }: KeyrotateDe
   return type === "sse-s3" ? { kind: "SSE-S3" } : { kind: "SSE-KMS", keyId: bareKeyId(key) || null, context };
 }
 
-/** A version keeps its kind of encryption, because the ETag that clients see depends on the kind. */
+/**
+ * Returns the encryption that the job gives a version. A version keeps its kind of encryption, because the ETag that
+ * clients see depends on the kind.
+ */
 function newEncryptionOf(version: StoredVersion, definition: KeyrotateDefinition): Encryption {
   const own = underDefaultKey(version.metaSys);
   const wanted = encryptionOf(definition);

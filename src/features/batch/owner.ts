@@ -56,7 +56,7 @@ export class Owner {
     private bucket: Bucket,
   ) {}
 
-  /** Throws like `confirm`. */
+  /** Returns the owner of a job. Throws like `confirm`. */
   static async of(deps: OwnerDeps, record: JobRecord, signal: AbortSignal): Promise<Owner> {
     return new Owner(deps, record, signal, await bucketOfJob(deps, record));
   }
@@ -67,13 +67,16 @@ export class Owner {
     this.identity();
   }
 
-  /** For requests to this node's S3 port, which decides about each of them. */
+  /**
+   * Returns the owner's credentials for requests to this node's S3 port, which authorizes each request. Throws
+   * BatchError if the key has expired or was revoked.
+   */
   credentials(): Credentials {
     const { principal, secretKey, sessionToken } = this.identity();
     return { accessKey: principal.accessKey, secretKey, sessionToken: sessionToken ?? "" };
   }
 
-  /** Throws unless the owner may list these prefixes. Otherwise a job's counts would tell which keys exist. */
+  /** Checks that the owner may list these prefixes, because a job's counts tell which keys exist. Throws otherwise. */
   requireListing(prefixes: readonly string[]): void {
     const rights = this.rights();
     for (const { prefix } of rangesOf(prefixes, "")) {
@@ -98,7 +101,10 @@ export class Owner {
     return await this.deps.objects.store.readAllVersions(this.record.bucket, key);
   }
 
-  /** Like `hasLabels`. Throws unless the owner may read the tags or the metadata that the filter asks about. */
+  /**
+   * Returns whether a version has the filter's tags and metadata. Throws unless the owner may read the tags or the
+   * metadata that the filter asks about.
+   */
   hasLabels(filter: Pick<Filter, "tags" | "metadata">, how: "every" | "some", key: string, version: StoredVersion) {
     if (filter.tags.length > 0) this.requireAllowed(this.onVersion("s3:GetObjectTagging", key, version));
     if (filter.metadata.length > 0) this.requireAllowed(this.onVersion("s3:GetObject", key, version));
@@ -181,7 +187,10 @@ export class Owner {
     };
   }
 
-  /** Most policies treat all versions of a key alike. Then one verdict does for thousands. */
+  /**
+   * Returns a function that tells whether the owner may delete a version of the key. Most policies treat all versions
+   * of a key alike. Then one verdict does for thousands.
+   */
   private deletionCheck(key: string): (version: StoredVersion) => boolean {
     const rights = this.rights();
     const object = { kind: "any version", key } as const;
@@ -206,7 +215,10 @@ export class Owner {
     return this.deps.rightsOf(this.identity().principal, this.record.origin);
   }
 
-  /** A new secret ends the job, like a request: that revokes a stolen key, and a name can be given out again. */
+  /**
+   * Returns the owner's current identity, or throws BatchError if the key is no longer valid. A new secret ends the
+   * job, like a request: that revokes a stolen key, and a name can be given out again.
+   */
   private identity(): FoundIdentity {
     const { id, accessKey, secretDigest } = this.record;
     const found = this.deps.findOwner(accessKey);

@@ -69,8 +69,8 @@ export async function replicateTask(
 }
 
 /**
- * Such versions may be the job's own copies, which it would copy for ever. One that is dated far ahead comes from a
- * wrong clock, and no later job would copy it either.
+ * Returns whether a version was written after the job started. Such versions may be the job's own copies, which it
+ * would copy for ever. One that is dated far ahead comes from a wrong clock, and no later job would copy it either.
  */
 function isWrittenSinceStart({ record, objects }: TaskContext, modTimeMs: number): boolean {
   return modTimeMs > record.startedMs && modTimeMs <= objects.clock.nowMs() + S3_SKEW_MS_MAX;
@@ -126,7 +126,7 @@ async function isVersioned(place: RemotePrefix): Promise<boolean> {
 class KeyCopier {
   private readonly copier: VersionCopy;
 
-  /** `folder` is put before each key at the target. */
+  /** Prepares the copying from one bucket to another. `folder` is put before each key at the target. */
   constructor(
     private readonly from: RemotePrefix,
     private readonly to: RemotePrefix,
@@ -136,7 +136,10 @@ class KeyCopier {
     this.copier = new VersionCopy(from, to, uploadSlots(), folder);
   }
 
-  /** Oldest first, so that an interrupted job shows an older state of the key, and no marker without its object. */
+  /**
+   * Copies the versions of a key, oldest first. An interrupted job then shows an older state of the key, and no marker
+   * without its object.
+   */
   async copyKey(key: string, newestFirst: readonly RemoteListedVersion[], outcome: VersionCounter): Promise<void> {
     const versions = newestFirst.toReversed();
     let sameMs = 0n;

@@ -29,7 +29,10 @@ export async function contextOf(deps: RunningJobDeps, record: JobRecord, signal:
   return { objects: deps.objects, owner: await Owner.of(deps, record, signal), record, signal };
 }
 
-/** Throws BatchError or RemoteError if a server or bucket of the job cannot be used. */
+/**
+ * Builds the task for a job's definition. Throws BatchError or RemoteError if a server or bucket of the job cannot be
+ * used.
+ */
 export async function openTask(context: TaskContext, definition: Definition, deps: RunningJobDeps): Promise<Task> {
   const sides = definition.type === "replicate" ? [definition.source, definition.target] : [];
   for (const { endpoint } of [definition.notify, ...sides]) {
@@ -67,7 +70,7 @@ export class RunningJob {
     this.stopping.abort(new Error("the job was cancelled"));
   }
 
-  /** A save also finds out whether the job was cancelled on another node. */
+  /** Schedules a save of the job's progress. A save also finds out whether the job was cancelled on another node. */
   saveSoon(): void {
     this.saving.wake();
   }
@@ -87,7 +90,7 @@ export class RunningJob {
     await deps.store.update({ ...record, isNotified: true });
   }
 
-  /** Returns false if the job was cancelled, or another node has ended it. */
+  /** Runs the job and records its outcome. Returns false if the job was cancelled, or another node has ended it. */
   private async runToEnd(definition: Definition): Promise<boolean> {
     const { record, deps } = this;
     this.saving.start(SAVE_MS);

@@ -27,7 +27,10 @@ export class Adoption {
     private readonly clock: Clock,
   ) {}
 
-  /** Call about once a second. Returns whether it has searched for segments. Throws QuorumError. */
+  /**
+   * Adopts the journal segments for which this node has become responsible. Call it about once a second. Returns
+   * whether it has searched for segments. Throws QuorumError if the journal cannot be listed.
+   */
   async update(): Promise<boolean> {
     const { journal, peers } = this;
     const nowMs = this.clock.elapsedMs();
@@ -66,7 +69,10 @@ export class Adoption {
     }
   }
 
-  /** A node's journal belongs to the first node, counting cyclically from it, that is not gone. */
+  /**
+   * Returns whether this node delivers the journal of `owner`. A node's journal belongs to the first node, counting
+   * cyclically from it, that is not gone.
+   */
   private isResponsibleFor(owner: number): boolean {
     const numbers = nodeNumbers(this.peers);
     const fromOwner = [...numbers.filter((node) => node >= owner), ...numbers];

@@ -51,7 +51,7 @@ export interface Deployment {
   readonly hostId: string;
 }
 
-/** `origin`: this node's URL. */
+/** Converts an event of the object layer to a BucketEvent. `origin` is this node's URL. */
 export function bucketEventOf(event: ObjectEvent | Intent, origin: string, clock: Clock): BucketEvent {
   const { name, key, by, versionId, content } = event;
   const source = typeof by === "string" ? undefined : by.source;

@@ -24,7 +24,7 @@ export interface JournalBacklogDeps {
   readonly clock: Clock;
   /** Whether the change of an intent has been made. Throws QuorumError. */
   hasHappened(intent: BucketEvent): Promise<boolean>;
-  /** The journal could not be read or written. */
+  /** Reports that the journal could not be read or written. */
   onError(error: unknown): void;
   onDrop(count: number, message: string): void;
 }
@@ -178,14 +178,20 @@ export class JournalBacklog implements Backlog<JournalEntry, Ticket> {
     return (await this.attempt(segment, () => journal.compact(segment))) ? NEVER : segment.retryMs;
   }
 
-  /** If the compaction fails, delivered events will be sent again. That is better than memory that keeps growing. */
+  /**
+   * Compacts a segment and drops it from memory. If the compaction fails, delivered events will be sent again. That is
+   * better than memory that keeps growing.
+   */
   private async evict(segment: Segment): Promise<void> {
     const { journal } = this;
     if (segment.delivered.length > 0) await this.attempt(segment, () => journal.compact(segment));
     journal.unload(segment);
   }
 
-  /** A segment whose erasure set is offline is skipped for a while, so that it stops no other. */
+  /**
+   * Runs work on a segment, and returns whether it succeeded. A segment whose erasure set is offline is skipped for a
+   * while, so that it stops no other.
+   */
   private async attempt(segment: Segment, work: () => Promise<unknown>): Promise<boolean> {
     const { clock, onError } = this.deps;
     if (segment.retryMs > clock.elapsedMs()) return false;

@@ -92,7 +92,7 @@ export class Journal {
   /** How long the next write waits for more events. */
   private lingerMs = 0;
 
-  /** `target` must be valid as a folder's name. */
+  /** Creates the journal of a target. `target` must be valid as a folder's name. */
   constructor(
     target: string,
     private readonly deps: {

@@ -10,7 +10,7 @@ import { addEventMetrics } from "./metrics.ts";
 import { Notifier } from "./notifier.ts";
 import { Targets } from "./targets.ts";
 
-/** Changes are journaled from now on, and delivery begins. */
+/** Opens bucket notifications. Changes are journaled from now on, and delivery begins. */
 export async function openEvents(
   node: Node,
   config: ConfigStore,

@@ -38,7 +38,10 @@ export interface ImportDeps {
   decompress(block: Uint8Array): Uint8Array;
 }
 
-/** A file is removed once its events are durable. One that cannot be parsed stays. Logs failures, and never throws. */
+/**
+ * Imports the events that MinIO has queued in a directory. A file is removed once its events are durable. One that
+ * cannot be parsed stays. Logs failures, and never throws.
+ */
 export async function importQueueDir(
   queue: TargetQueue,
   directory: string,

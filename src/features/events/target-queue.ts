@@ -42,7 +42,10 @@ export class TargetQueue {
   private readonly loop: Loop;
   private imported: Promise<void> | null = null;
 
-  /** `name` is `id:type`, the end of the target's ARN. `laneBytesMax` is its memory for failing keys. */
+  /**
+   * Creates the queue of a target. `name` is `id:type`, the end of the target's ARN. `laneBytesMax` is its memory for
+   * failing keys.
+   */
   constructor(
     readonly name: string,
     private readonly deps: QueueDeps,
@@ -78,7 +81,7 @@ export class TargetQueue {
     });
   }
 
-  /** `alongside` runs once, in the background, and must not reject. */
+  /** Starts the delivery. `alongside` runs once, in the background, and must not reject. */
   start(alongside: (signal: AbortSignal) => Promise<void>): void {
     this.imported ??= alongside(this.stopping.signal);
     this.loop.start();

@@ -193,7 +193,7 @@ export class Targets {
     return new TargetConnector(connect, clock, TIMEOUTS);
   }
 
-  /** Throws SettingsError unless the target accepts a connection with these settings. */
+  /** Tests the settings of an enabled target. Throws SettingsError unless the target accepts a connection. */
   private async validate(subSystem: string, id: string, values: Values): Promise<void> {
     if (subSystem === "notify_nsq" && isEnabled(values)) {
       throw new SettingsError("XMinioAdminConfigBadJSON", `error (${id}:nsq): NSQ targets are not supported`);
@@ -223,7 +223,10 @@ export class Targets {
     if (count > 0) log.info("events of removed targets deleted", { count });
   }
 
-  /** If a target is added again, its new queue finds the journal as it does after a restart. */
+  /**
+   * Stops the queues of targets that are no longer configured. If a target is added again, its new queue finds the
+   * journal as it does after a restart.
+   */
   private async closeRemoved(): Promise<void> {
     if (this.enabled === null) return;
 

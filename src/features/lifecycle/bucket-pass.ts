@@ -133,7 +133,7 @@ export class BucketPass {
     this.sink.aborted(key, ruleId);
   }
 
-  /** A key that fails is counted, and found again by the next pass. */
+  /** Runs the work for one key. A key that fails is counted, and found again by the next pass. */
   private async attempt(key: string, work: () => Promise<void>): Promise<void> {
     try {
       await work();

@@ -35,12 +35,15 @@ const DOCUMENT = documentType({
   ifDamaged: "empty",
 });
 
-/** Throws QuorumError and NewerDocumentError. */
+/**
+ * Reads a bucket's lifecycle state, or returns an empty state. Throws QuorumError if too few drives respond, and
+ * NewerDocumentError if a newer release has written the state.
+ */
 export async function loadState(store: Store, bucket: string): Promise<BucketState> {
   return (await DOCUMENT.at(store, `${STATE_FOLDER}${bucket}.json`).read()) ?? STATE.parse({});
 }
 
-/** Throws QuorumError and NewerDocumentError. */
+/** Saves a bucket's lifecycle state. Throws like `loadState`. */
 export function saveState(store: Store, bucket: string, state: BucketState): Promise<void> {
   return DOCUMENT.at(store, `${STATE_FOLDER}${bucket}.json`).change(() => state);
 }

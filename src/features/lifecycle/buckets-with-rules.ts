@@ -31,8 +31,8 @@ export class BucketsWithRules {
   }
 
   /**
-   * Throws QuorumError if the buckets cannot be listed. One whose settings cannot be read is left out. Calls must not
-   * overlap.
+   * Returns the buckets that have rules, except those whose settings cannot be read. Calls must not overlap. Throws
+   * QuorumError if the buckets cannot be listed.
    */
   async current(): Promise<ReadonlyMap<string, RuleSummary>> {
     if (this.listedMs === null || this.clock.elapsedMs() - this.listedMs >= RELIST_MS) await this.relist();

@@ -29,7 +29,7 @@ export class LifecycleJob implements TaskJob {
 
   constructor(private readonly deps: LifecycleJobDeps) {}
 
-  /** Buckets whose rules have changed go first. The others take turns. */
+  /** Returns the buckets that are due for a pass. Buckets whose rules have changed go first. The others take turns. */
   async due(share: TaskShare): Promise<TaskId[]> {
     if (!share.ownsAny()) {
       // Or a process that never gets a lease would collect the name of every bucket that changes.

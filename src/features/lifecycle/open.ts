@@ -3,7 +3,7 @@ import type { Node } from "#features/node.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { addLifecycleMetrics } from "./metrics.ts";
 
-/** Its work starts and stops with the node's jobs. */
+/** Opens the lifecycle feature. Its work starts and stops with the node's jobs. */
 export function openLifecycle(node: Node, { recentKeyBytes }: { readonly recentKeyBytes: number }): void {
   const { objects, peers, drives, jobs, log } = node;
   const lifecycle = new Lifecycle({ objects, store: { peers, drives }, jobs, log, recentKeyBytes });

@@ -7,7 +7,7 @@ import { loadState, nextPassMs, revisionOf, summaryOf } from "./bucket-state.ts"
 
 const DAY_MS = 86_400_000;
 
-/** Throws QuorumError. */
+/** Returns the status of a bucket's lifecycle passes. Throws QuorumError if the stored state cannot be read. */
 export async function statusOf(
   objects: ObjectContext,
   bucket: Bucket,

@@ -66,7 +66,10 @@ export function commonPrefix({ ruleCache, bucket }: ScanContext, arn: string): s
   return prefixes.find((prefix) => prefixes.every((other) => other.startsWith(prefix))) ?? "";
 }
 
-/** Versions that are newer than the rules are selected even without ExistingObjectReplication. */
+/**
+ * Returns when the rules of a backfill were set, in ms since 1970, or Infinity for a resync. Versions that are newer
+ * than the rules are selected even without ExistingObjectReplication.
+ */
 function rulesSinceMs(scan: Scan): number {
   return scan.kind === "backfill" ? Number(BigInt(scan.id) / 1_000_000n) : Number.POSITIVE_INFINITY;
 }

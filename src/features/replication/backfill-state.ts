@@ -70,7 +70,7 @@ export async function changeScans(
   return result;
 }
 
-/** The document of an earlier bucket with this name counts as empty. */
+/** Returns the stored scans. The document of an earlier bucket with this name counts as empty. */
 function scansIn(stored: z.infer<typeof STORED> | null, bucket: Bucket): readonly Scan[] {
   return stored?.created === `${bucket.createdNs}` ? stored.scans : [];
 }

@@ -53,7 +53,7 @@ export interface BackfillDeps {
   readonly onQueued: (queue: string) => void;
 }
 
-/** True until a pass has visited every key. */
+/** Returns whether a scan has yet to visit some keys. */
 export function isScanning({ endedMs, skippedKeys }: Scan): boolean {
   return endedMs === null || skippedKeys > 0;
 }
@@ -93,12 +93,12 @@ export class Backfill implements TaskJob {
     return this.reconciled(bucket, await readScans(this.deps.objects.store, bucket));
   }
 
-  /** As of this node's last visit to the bucket. */
+  /** Returns whether the bucket has an unfinished scan, as of this node's last visit to the bucket. */
   isScanning(bucket: string): boolean {
     return this.knownScans(bucket).some(isScanning);
   }
 
-  /** As of this node's last visit to the bucket. */
+  /** Returns the bucket's scans, as of this node's last visit to the bucket. */
   knownScans(bucket: string): readonly Scan[] {
     return this.scansByBucket.get(bucket) ?? [];
   }

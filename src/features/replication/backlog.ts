@@ -29,7 +29,10 @@ export interface BacklogEntry extends QueuedVersion {
   readonly failure: Failure | null;
 }
 
-/** Yields one entry for each version and target: for each target the failed ones first, then oldest first. */
+/**
+ * Yields one entry for each version and target: for each target the failed ones first, then oldest first. Throws
+ * QuorumError if too few drives have a complete key index.
+ */
 export async function* listBacklog(replicator: Replicator, filter: BacklogFilter): AsyncGenerator<BacklogEntry> {
   const { objects } = replicator.deps;
   for await (const entry of queued(replicator, filter)) {
@@ -42,7 +45,10 @@ export async function* listBacklog(replicator: Replicator, filter: BacklogFilter
   }
 }
 
-/** Makes failed versions pending again, without waiting for their hourly retry. Returns how many there were. */
+/**
+ * Makes failed versions pending again, without waiting for their hourly retry. Returns how many there were. Throws like
+ * `listBacklog`.
+ */
 export async function retryFailed(replicator: Replicator, filter: Omit<BacklogFilter, "onlyFailed">): Promise<number> {
   const { objects } = replicator.deps;
   const { bucket, signal } = filter;

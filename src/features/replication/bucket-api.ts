@@ -104,13 +104,13 @@ export class BucketReplicationApi {
     return describeRange(this.objects, bucket, { ...request, uptimeMs });
   }
 
-  /** Throws ReplicationError. */
+  /** Starts a resync, and returns MinIO's response document. Throws ReplicationError if the resync is refused. */
   async startResync(bucket: Bucket, request: ResyncRequest): Promise<object> {
     const arn = await startResync(this.replicator, bucket, request);
     return { target: [{ arn, resetid: request.id, startTime: NEVER, endTime: NEVER }] };
   }
 
-  /** `arn` "" selects all targets. */
+  /** Returns the status of a target's resync in MinIO's form, or of all targets if `arn` is "". */
   async resyncStatus(bucket: Bucket, arn: string, showsKeys: boolean): Promise<object> {
     const all = (await resyncStatus(this.replicator, bucket)).filter((one) => arn === "" || one.arn === arn);
     return {
@@ -200,7 +200,7 @@ function counters({ sent, errors }: Traffic, lags: readonly TargetLag[]): object
   };
 }
 
-/** The backlog has no history, so its average and maximum are its current value. */
+/** Formats a backlog as MinIO's gauge. The backlog has no history, so its average and maximum are its current value. */
 function gauge(amount: Amount): object {
   return { curr: amount, avg: amount, max: amount, peak: amount };
 }

@@ -55,7 +55,7 @@ export class DeliveryBatch implements Disposable {
     signal.throwIfAborted();
   }
 
-  /** Returns null if the version is gone. */
+  /** Opens a version for reading, or returns null if the version is gone. */
   async open(versionId: string): Promise<VersionReader | null> {
     const key = await this.read();
     return await key.open(versionId);

@@ -46,7 +46,10 @@ interface KeyJob extends DeliveryJob {
   readonly batch: DeliveryBatch;
 }
 
-/** Throws what reading or patching the key throws. Failures of the target are outcomes. */
+/**
+ * Sends the due versions of a key to a target, and commits their new statuses. Throws what reading or patching the key
+ * throws. Failures of the target are outcomes.
+ */
 export async function deliverKey(job: DeliveryJob): Promise<DeliveryOutcome> {
   using batch = new DeliveryBatch(job);
   try {
@@ -135,7 +138,10 @@ function isLost(error: unknown): error is QuorumError {
   return error instanceof QuorumError && error.code === "ShardsLost";
 }
 
-/** Plain S3 orders versions by arrival, so newer ones wait until this one is there or can never be. */
+/**
+ * Returns whether newer versions must wait for this version. Plain S3 orders versions by arrival, so newer ones wait
+ * until this one is there or can never be.
+ */
 async function blocksNewer(
   { objects, bucket, key, targetState }: DeliveryJob,
   version: StoredVersion,
@@ -272,7 +278,10 @@ async function recordFailure(job: DeliveryJob, sentVersion: StoredVersion, reaso
   }
 }
 
-/** The event precedes the status. After a crash between the two the version is sent again, and has another event. */
+/**
+ * Publishes the event for a completed or failed replication. The event precedes the status. After a crash between the
+ * two the version is sent again, and has another event.
+ */
 async function publishOutcome(job: DeliveryJob, version: StoredVersion, status: "COMPLETED" | "FAILED"): Promise<void> {
   const { objects, bucket, key } = job;
   if (!objects.hooks.events.isWanted(bucket)) return;
@@ -286,7 +295,10 @@ async function publishOutcome(job: DeliveryJob, version: StoredVersion, status: 
   await objects.hooks.events.publish([{ name, bucket, key, by: "Replication", versionId, sequencer, content }]);
 }
 
-/** A change that was committed while the request was in flight must stay pending: the target has not seen it. */
+/**
+ * Returns whether a version is still outstanding, and unchanged since it was sent. A change that was committed while
+ * the request was in flight must stay pending: the target has not seen it.
+ */
 function isStillDue(now: StoredVersion, sent: StoredVersion, arn: string): boolean {
   return (
     isOutstanding(statusesOf(now).get(arn)) &&

@@ -89,7 +89,10 @@ export class Lanes {
     this.leases.stop();
   }
 
-  /** Null unless this node holds the lane of `name`. The signal aborts when it loses the lane or stops. */
+  /**
+   * Returns a signal that aborts when this node loses the lane of `name` or stops, or null if the node does not hold
+   * the lane.
+   */
   leaseFor(name: string): AbortSignal | null {
     const lease = this.leases.of(this.count === 1 ? 0 : Bun.hash.xxHash32(name) % this.count);
     if (lease === null) return null;

@@ -134,7 +134,7 @@ const PROXIED: readonly (readonly [name: string, what: string, kind: keyof Proxi
 ];
 
 export interface ReplicationSources {
-  /** `ofAllNodes`: counters are summed over the deployment. */
+  /** Returns the figures for the metrics. With `ofAllNodes`, counters are summed over the deployment. */
   facts(ofAllNodes: boolean): Promise<ReplicationFacts>;
   hasOtherSites(): boolean;
 }
@@ -155,7 +155,7 @@ export function addReplicationMetrics(metrics: Metrics, sources: ReplicationSour
   });
 }
 
-/** `rows` returns the rows for one count of a bucket's proxied reads. */
+/** Adds the counters of proxied reads. `rows` returns the rows for one count of a bucket's proxied reads. */
 function proxiedFamilies(
   counter: Family,
   prefix: string,

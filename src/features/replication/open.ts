@@ -4,7 +4,7 @@ import { addComparisons } from "./comparison/comparison-job.ts";
 import { addReplicationMetrics } from "./metrics.ts";
 import { Replicator } from "./replicator.ts";
 
-/** Commits are marked for replication from now on. Nothing is sent before the node serves. */
+/** Opens bucket replication. Commits are marked for replication from now on. Nothing is sent before the node serves. */
 export function openReplication(node: Node): Replicator {
   const { objects } = node;
   const replicator = new Replicator({

@@ -39,7 +39,7 @@ export interface HandlerDeps {
   readonly cleanupSlots: Semaphore;
 }
 
-/** Entries of this queue with a later time are not due yet. Null if all are due. */
+/** Returns the time after which the entries of a queue are not due yet, or null if all entries are due. */
 export function dueBeforeNs({ bucket, state }: QueueId, objects: ObjectContext, ruleCache: RuleCache): bigint | null {
   if (state === "pending") return null;
   if (state === "failed") return objects.clock.nowNs() - RETRY_FAILED_NS;
@@ -158,7 +158,7 @@ export class OutboxHandler implements QueueHandler {
     return { kind: "ready", dispatcher: { epoch: 0, start, [Symbol.dispose]: () => undefined } };
   }
 
-  /** One key's failure never ends the worker. */
+  /** Awaits a key's delivery, and turns an error into "retry". One key's failure never ends the worker. */
   private async settle(
     work: Promise<DeliveryOutcome>,
     signal: AbortSignal,

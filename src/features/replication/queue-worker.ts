@@ -53,7 +53,7 @@ export type Opening = { readonly kind: "ready"; readonly dispatcher: Dispatcher 
 export interface QueueHandler {
   /** Entries with a later time are not due yet. Null if all are due. */
   dueBeforeNs(): bigint | null;
-  /** Called before each page. */
+  /** Prepares the work on the queue's next page. */
   open(): Promise<Opening>;
 }
 

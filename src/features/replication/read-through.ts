@@ -66,7 +66,10 @@ export class ReadThrough {
     return bucket === null || this.ruleCache.match(bucket, key, null).length > 0;
   }
 
-  /** Returns null if no target has the version or responds in time. */
+  /**
+   * Reads a version from the bucket's replication targets. Returns null if no target has the version or responds in
+   * time.
+   */
   async read(wanted: ProxiedRead, by: Cancellation): Promise<ProxiedResponse | null> {
     // Its settings may have left the cache since the local read. That must not turn the response into a 404.
     const bucket = await this.objects.buckets.get(wanted.bucket).catch(nullIfUnreadable);
@@ -249,7 +252,7 @@ function isCustomerKey(header: string): boolean {
   return header.startsWith("x-amz-server-side-encryption-customer-");
 }
 
-/** A bucket whose settings cannot be read is served from local data. */
+/** Turns UnreadableBucket into null. A bucket whose settings cannot be read is served from local data. */
 function nullIfUnreadable(error: unknown): null {
   if (error instanceof UnreadableBucket) return null;
   throw error;

@@ -50,7 +50,10 @@ const SEALED_CHECKSUMS = [
 ] as const;
 const SSE = "x-amz-server-side-encryption";
 
-/** Throws UnsendableVersion, and ObjectError or KmsError if the content cannot be opened. */
+/**
+ * Opens a version for sending. Throws UnsendableVersion if the destination cannot take the version, and ObjectError or
+ * KmsError if the content cannot be opened.
+ */
 export async function openReplica(
   objects: ObjectContext,
   place: KeyBinding,

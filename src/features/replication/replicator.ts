@@ -166,7 +166,7 @@ export class Replicator {
     this.rulesChanged(null);
   }
 
-  /** Null means all buckets. */
+  /** Wakes the backfill and the workers of a bucket whose rules have changed. Null means all buckets. */
   rulesChanged(bucket: string | null): void {
     this.backfill.changed(bucket);
     this.wakeAll(bucket);
@@ -236,7 +236,10 @@ export class Replicator {
     }
   }
 
-  /** A worker that fails, for example on unreadable bucket settings, is started again by the next poll. */
+  /**
+   * Starts the worker of a queue, unless it is running. A worker that fails, for example on unreadable bucket settings,
+   * is started again by the next poll.
+   */
   private startWorker(queue: string): void {
     const stopping = this.stopping.signal;
     if (stopping.aborted || this.workers.has(queue)) return;
@@ -278,8 +281,9 @@ export class Replicator {
   }
 
   /**
-   * While nothing is replicated, each node watches only its own drives. An entry whose wake-up was lost is on most
-   * drives of its set, so their nodes find it, and take the lanes that the others leave free.
+   * Lists the replication queues. While nothing is replicated, each node watches only its own drives. An entry whose
+   * wake-up was lost is on most drives of its set, so their nodes find it, and take the lanes that the others leave
+   * free.
    */
   private async findQueues(): Promise<QueueListing> {
     const { activeSets } = this.deps.pools;
@@ -290,7 +294,10 @@ export class Replicator {
     return await listQueues(activeSets, "");
   }
 
-  /** False also if this node's caches do not know. The worker then reads the bucket. */
+  /**
+   * Returns whether a queue still has a target and a rule. Also returns false if this node's caches do not know, and
+   * the worker then reads the bucket.
+   */
   private hasTargetAndRule({ bucket: name, arn }: QueueId): boolean {
     const bucket = this.deps.objects.buckets.known(name);
     if (!this.targetStates.known(name).some(({ target }) => target.arn === arn)) return false;
@@ -304,7 +311,7 @@ export class Replicator {
     if (queues.length > 0) this.track(WAKE.broadcast(peers.others, { queues }, objects.clock).then(() => undefined));
   }
 
-  /** `stop` waits for the work. */
+  /** Registers background work, so that its failure is logged and `stop` waits for it. */
   private track(work: Promise<void>): void {
     const tracked = work.catch((error: unknown) => this.logFailure(error)).finally(() => this.running.delete(tracked));
     this.running.add(tracked);

@@ -20,11 +20,14 @@ export interface RuleSet {
  * target, it replaces that one and continues its backlog.
  */
 export interface RuleSource {
-  /** Called for every commit, so it must be cheap. Null if the bucket has no rules. */
+  /** Returns a bucket's rules, or null if it has none. Called for every commit, so it must be cheap. */
   rulesOf(bucket: Bucket): RuleSet | null;
-  /** Must throw if the targets are not known yet, because the backlog of an unlisted target is discarded. */
+  /**
+   * Returns the targets that this source supplies for a bucket. Must throw if the targets are not known yet, because
+   * the backlog of an unlisted target is discarded.
+   */
   targetsOf(bucket: Bucket): Promise<readonly RemoteTarget[]>;
-  /** Its targets have sent all that they had queued for this bucket before this time, in ms since 1970. */
+  /** Returns the time, in ms since 1970, up to which the source's targets have sent all they queued for the bucket. */
   receivedUntilMs?(bucket: string): number;
 }
 
@@ -79,7 +82,10 @@ export class RuleCache {
     return Math.min(...this.sources.map((source) => source.receivedUntilMs?.(bucket) ?? Number.POSITIVE_INFINITY));
   }
 
-  /** Throws if the targets cannot be decrypted or parsed. */
+  /**
+   * Returns a bucket's stored targets and those of the rule sources. Throws if the targets cannot be decrypted or
+   * parsed.
+   */
   async targets(bucket: Bucket): Promise<readonly RemoteTarget[]> {
     const supplied = (await Promise.all(this.sources.map((source) => source.targetsOf(bucket)))).flat();
     return [...unreplaced(await this.storedTargets(bucket), supplied), ...supplied];

@@ -31,7 +31,7 @@ export interface VersionTransfer extends KeyContext {
   readonly newer: readonly StoredVersion[];
   /** The version, if it is open already. */
   readonly reader: VersionReader | undefined;
-  /** Otherwise this opens it. Null: it is gone. */
+  /** Opens the version if there is no `reader`. Returns null if the version is gone. */
   open(): Promise<VersionReader | null>;
 }
 
@@ -45,7 +45,10 @@ export interface Sent {
   readonly remoteId?: string | undefined;
 }
 
-/** Throws RemoteError, UnsendableVersion, and errors from reading the version. */
+/**
+ * Sends a version, delete marker or purge to the target. Throws RemoteError if a request fails, UnsendableVersion if
+ * the target cannot take the version, and errors from reading the version.
+ */
 export async function sendVersion(transfer: VersionTransfer): Promise<Sent> {
   const { objects, bucket, version, remote } = transfer;
   // A purge is for whichever bucket has the version: the replacement of a bucket waits for it, or takes the version
@@ -78,8 +81,9 @@ async function sendTo(transfer: VersionTransfer): Promise<Sent> {
 }
 
 /**
- * MinIO applies a request for the id "null" to whichever null version it has. If that is another one than ours, ours
- * travels under its derived id, so that MinIO's is neither overwritten nor purged (ADR 0078).
+ * Returns the version id to use at a MinIO target. MinIO applies a request for the id "null" to whichever null version
+ * it has. If that is another one than ours, ours travels under its derived id, so that MinIO's is neither overwritten
+ * nor purged (ADR 0078).
  */
 async function idAtMinio({ version, remote, key, signal }: VersionTransfer): Promise<string> {
   const { versionId, modTimeNs } = version;
@@ -113,7 +117,10 @@ async function sendPurge(
   return { outcome: "present" };
 }
 
-/** On plain S3 an old version that arrives late would become the latest. */
+/**
+ * Returns whether the target has a newer version already. On plain S3 an old version that arrives late would become the
+ * latest.
+ */
 async function wouldHideNewer({ newer, remote, targetState, key, signal }: VersionTransfer): Promise<boolean> {
   for (const version of newer) {
     const remoteId = version.isPurged ? undefined : noteOf(version, REMOTE_ID_KEY, targetState.target.arn);
@@ -122,7 +129,10 @@ async function wouldHideNewer({ newer, remote, targetState, key, signal }: Versi
   return false;
 }
 
-/** `versionId`: the id to send it under. `plainId`: the id under which a plain S3 target already has the version. */
+/**
+ * Sends a version under the id `versionId`. If a plain S3 target already has the version under `plainId`, only the
+ * settings are sent.
+ */
 async function sendObject(transfer: VersionTransfer, versionId: string, plainId: string | undefined): Promise<Sent> {
   const { objects, bucket, key, version, remote, targetState, signal } = transfer;
   await using opened = transfer.reader === undefined ? await transfer.open() : null;

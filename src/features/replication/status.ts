@@ -103,7 +103,10 @@ export class ReplicationStatus {
     TRAFFIC.handle(deps.peers, ({ bucket }) => this.ownTraffic(bucket));
   }
 
-  /** `verdicts` returns the results of the comparisons that this process runs. Their job is built on the replicator. */
+  /**
+   * Registers the function that returns the results of the comparisons that this process runs. Their job is built on
+   * the replicator.
+   */
   useVerdicts(verdicts: () => readonly TargetVerdict[]): void {
     assert(this.verdicts === null, "one job compares the targets");
     this.verdicts = verdicts;
@@ -158,7 +161,10 @@ export class ReplicationStatus {
     return Math.max(AGE_MS_MIN, Math.abs(this.deps.clock.nowMs() - Number(oldestNs / 1_000_000n)));
   }
 
-  /** True only if the target has confirmed everything that the bucket's rules select. Null means all targets. */
+  /**
+   * Returns whether the target is known to have confirmed everything that the bucket's rules select. Null means all
+   * targets.
+   */
   async isInSync(bucket: Bucket, arn: string | null): Promise<boolean> {
     const isSelected = (one: { readonly arn: string }): boolean => arn === null || one.arn === arn;
 
@@ -199,7 +205,7 @@ export class ReplicationStatus {
     }));
   }
 
-  /** For the metrics. `ofAllNodes`: counters are summed over the deployment instead of being this node's. */
+  /** Returns the figures for the metrics: this node's counters, or with `ofAllNodes` their sums over the deployment. */
   async facts(ofAllNodes: boolean): Promise<ReplicationFacts> {
     const { targetStates } = this.deps;
     const known = targetStates.known(null);

@@ -45,7 +45,7 @@ export async function storedTargetsOf({ transforms }: ObjectContext, bucket: Buc
   return document.length === 0 ? [] : storedTargetsIn(document);
 }
 
-/** A damaged document has none. */
+/** Parses the stored targets. A damaged document has none. */
 export function storedTargetsIn(document: Uint8Array): readonly StoredTarget[] {
   return unlessMalformed(() => targetEntries(document)) ?? [];
 }

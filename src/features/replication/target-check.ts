@@ -9,7 +9,10 @@ import { hasObjectLock } from "#domain/object/object-lock.ts";
 import { ReplicationError } from "./errors.ts";
 import type { RemoteTarget } from "./targets.ts";
 
-/** Checks that the target is reachable and versioned. `prefix` is where the permission check tests write access. */
+/**
+ * Checks that the target is reachable and versioned. `prefix` is where the permission check tests write access. Throws
+ * ReplicationError if a check fails.
+ */
 export async function checkTarget(deps: RemoteDeps, target: RemoteTarget, prefix = ""): Promise<TargetFacts> {
   let facts: TargetFacts;
   try {
@@ -22,7 +25,10 @@ export async function checkTarget(deps: RemoteDeps, target: RemoteTarget, prefix
   throw new ReplicationError("TargetNotVersioned", "The remote target does not have versioning enabled");
 }
 
-/** Checks the target, and that it has the object lock and grants the rights that these rules need. */
+/**
+ * Checks the target, and that it has the object lock and grants the rights that these rules need. Throws
+ * ReplicationError if a check fails.
+ */
 export async function checkRules(
   deps: RemoteDeps,
   bucket: Bucket,
@@ -49,8 +55,8 @@ export async function checkRules(
 }
 
 /**
- * Anything but an S3 server gets the same message, so that callers cannot probe which ports this server can reach.
- * The precise reason goes to the log.
+ * Converts a failed probe to the error that the caller sees. Anything but an S3 server gets the same message, so that
+ * callers cannot probe which ports this server can reach. The precise reason goes to the log.
  */
 export function unusable({ bucket, endpoint }: RemoteTarget, cause: RemoteError): ReplicationError {
   if (cause.s3Code === "NoSuchBucket") {

@@ -271,7 +271,9 @@ export class TargetState {
     log.info("replication target online", { bucket: this.bucket, target: this.target.arn });
   }
 
-  /** `mayBeNew`: the target has responded like a site that is still being set up. */
+  /**
+   * Records an outage and backs off. `mayBeNew` means that the target has responded like a site that is being set up.
+   */
   private wentOffline(message: string, mayBeNew = false): void {
     const nowMs = this.deps.clock.elapsedMs();
     this.facts = null;

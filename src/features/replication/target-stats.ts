@@ -154,7 +154,10 @@ export class GaugeHistory {
     this.max = Math.max(this.max, value);
   }
 
-  /** `current` counts too, so that no maximum is below the value that is shown beside it. */
+  /**
+   * Returns the average and the maximum. `current` counts too, so that no maximum is below the value that is shown
+   * beside it.
+   */
   with(current: number): { readonly average: number; readonly max: number } {
     this.max = Math.max(this.max, current);
     return { average: (this.sum + current) / (this.samples + 1), max: this.max };

@@ -4,7 +4,7 @@ import { mysqlAddress } from "#base/sys/targets/mysql.ts";
 import { postgresAddress } from "#base/sys/targets/postgres.ts";
 import { SettingsError } from "./errors.ts";
 
-/** As a URL of HTTP, so that the host is normalized like any other. Text that would hide the host is no URL. */
+/** Converts an address to an HTTP URL, so that its host is normalized. Returns "" for text that would hide the host. */
 function urlOf(address: string): string {
   return /[@/?#\\]/.test(address) ? "" : `http://${address.trim()}`;
 }
@@ -18,7 +18,7 @@ function urlsIn(key: string, value: string): string[] {
   return key === "connection_string" ? [urlOf(postgresAddress(value))] : [];
 }
 
-/** Throws SettingsError if these are the values of an enabled target that the operator does not allow. */
+/** Checks that the operator allows every address of an enabled target. Throws SettingsError otherwise. */
 export function requireDestinations(destinations: Destinations, values: ReadonlyMap<string, string>): void {
   if (values.get("enable") === "off") return;
 

@@ -125,7 +125,8 @@ export class ConfigStore {
 
   /**
    * Returns the lines of a sub-system, or of one target. `which` is `name[:target]`. Variables that override keys
-   * precede a line as comments. Secrets are omitted rather than masked, so that setting a line again keeps them.
+   * precede a line as comments. Secrets are omitted rather than masked, so that setting a line again keeps them. Throws
+   * SettingsError for an unknown sub-system or target.
    */
   async text(which: string): Promise<string> {
     const { subSystem, target } = parseTarget(which);
@@ -196,7 +197,10 @@ export class ConfigStore {
     });
   }
 
-  /** Applies lines of configuration. Returns whether all changes take effect without a restart. */
+  /**
+   * Applies lines of configuration. Returns whether all changes take effect without a restart. Throws SettingsError if
+   * a line is invalid, or if a target is incomplete, not allowed or fails its test.
+   */
   async set(text: string, confirm: Confirm, keepHistory = true): Promise<boolean> {
     const lines = parseConfigText(text);
     const history = `${HISTORY}${this.options.rng.uuid()}${HISTORY_SUFFIX}`;
@@ -223,7 +227,10 @@ export class ConfigStore {
     return lines.every(({ subSystem }) => subSystemNamed(subSystem).isDynamic);
   }
 
-  /** Returns the effective values that a target would have with this line, if it were enabled. Stores nothing. */
+  /**
+   * Returns the effective values that a target would have with this line, if it were enabled. Stores nothing. Throws
+   * SettingsError if the line is invalid, or if the target is unknown, incomplete or not allowed.
+   */
   async preview(line: ConfigLine): Promise<Values> {
     const { subSystem, target } = line;
     const stored = await this.load();
@@ -291,7 +298,7 @@ export class ConfigStore {
 
   /**
    * Resets keys to their defaults. `text` has lines `name[:target] [key…]`. A target without keys is removed. Returns
-   * whether all changes take effect without a restart.
+   * whether all changes take effect without a restart. Throws SettingsError for an invalid line or an unknown target.
    */
   async reset(text: string, confirm: Confirm): Promise<boolean> {
     const lines = parseConfigText(text);
@@ -337,6 +344,7 @@ export class ConfigStore {
     return entries;
   }
 
+  /** Applies an entry of the history, and removes the entry. Throws like `set`, and SettingsError for an unknown id. */
   async restore(restoreId: string, confirm: Confirm): Promise<void> {
     const bytes = await this.options.documents.read(historyPath(restoreId));
     if (bytes === null) {
@@ -347,6 +355,7 @@ export class ConfigStore {
     await this.options.documents.remove(historyPath(restoreId));
   }
 
+  /** Removes an entry of the history, or every entry for "all". Throws SettingsError for a malformed id. */
   async clearHistory(restoreId: string): Promise<void> {
     const paths = restoreId === "all" ? await this.options.documents.list(HISTORY) : [historyPath(restoreId)];
     for (const path of paths) await this.options.documents.remove(path);
@@ -358,7 +367,7 @@ export class ConfigStore {
     return storedIn(await this.options.documents.read(CONFIG_PATH));
   }
 
-  /** `work` changes what is stored. It may be called several times, and may throw. */
+  /** Changes the stored configuration and tells the other nodes. `work` may be called several times, and may throw. */
   private async change(confirm: Confirm, work: (stored: Stored) => Promise<void> | void): Promise<void> {
     await this.options.documents.change(CONFIG_PATH, async (bytes) => {
       confirm();
@@ -414,7 +423,7 @@ function encoded(stored: Stored): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(document));
 }
 
-/** Throws if the document is damaged, so it is not overwritten. */
+/** Parses the stored configuration. Throws SettingsError if the document is damaged, so that it is not overwritten. */
 function parsedDocument(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(bytes).toString("utf8"));

@@ -25,7 +25,7 @@ export function subSystemNamed(name: string): SubSystem {
   return found;
 }
 
-/** Splits `name[:target]`. */
+/** Splits `name[:target]`. Throws SettingsError for an unknown sub-system or an invalid target name. */
 export function parseTarget(text: string): { readonly subSystem: string; readonly target: string } {
   const colon = text.indexOf(":");
   const subSystem = colon < 0 ? text : text.slice(0, colon);
@@ -45,6 +45,7 @@ function linesOf(text: string): string[] {
     .filter((line) => line !== "" && !line.startsWith("#"));
 }
 
+/** Parses lines of configuration. Throws SettingsError if the text is empty or a line is invalid. */
 export function parseConfigText(text: string): ConfigLine[] {
   const lines = linesOf(text);
   if (lines.length === 0) throw new SettingsError("XMinioConfigError", "the configuration is empty");

@@ -202,8 +202,8 @@ export function isValidValue(subSystem: string, key: string, value: string): boo
 }
 
 /**
- * Checks a value and returns it as it is stored. An empty value means the default. `parityMax` is the highest
- * parity that is possible in any set.
+ * Checks a value and returns it as it is stored. An empty value means the default. `parityMax` is the highest parity
+ * that is possible in any set. Throws SettingsError for an invalid value.
  */
 export function checkedValue(subSystem: string, key: string, value: string, parityMax: number): string {
   // An export has the defaults too, even a parity that a single drive cannot have.
@@ -232,7 +232,10 @@ export function asSwitch(value: string): string {
   return OFF.has(word) ? "off" : value;
 }
 
-/** Checks the effective values of a target together. Called after a change. */
+/**
+ * Checks the effective values of a target together. Called after a change. Throws SettingsError if a required key is
+ * empty or the values contradict each other.
+ */
 export function requireComplete(subSystem: string, target: string, values: ReadonlyMap<string, string>): void {
   const needed = NEEDED[subSystem] ?? [];
   const enable = values.get("enable");

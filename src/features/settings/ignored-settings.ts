@@ -40,7 +40,10 @@ export function mayHaveOldFiles(metadata: BucketMetadataFile | null): boolean {
   return metadata === null || metadata.created === GO_ZERO_TIME;
 }
 
-/** `metadata`: null = the bucket has no `.metadata.bin`. `names`: the documents beside that file. */
+/**
+ * Describes the settings of a bucket that sherd does not apply. `metadata` is null if the bucket has no
+ * `.metadata.bin`. `names` are the documents beside that file.
+ */
 export function ignoredBucketSettings(metadata: BucketMetadataFile | null, names: readonly string[]): string[] {
   const ignored = mayHaveOldFiles(metadata) ? OLD_FILES.filter((name) => names.includes(name)) : [];
   if (metadata === null) return ignored;

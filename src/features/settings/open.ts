@@ -27,7 +27,7 @@ export function openSettings(
   });
 }
 
-/** Throws if the configuration cannot be read. */
+/** Returns the effective settings of the identity providers. Throws if the configuration cannot be read. */
 export async function providerSettingsOf(config: ConfigStore): Promise<ProviderSettings> {
   const openId = await config.effective("identity_openid");
   const ldap = await config.effective("identity_ldap");

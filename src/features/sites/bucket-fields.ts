@@ -91,7 +91,7 @@ export function settingsOf({ metadata }: Bucket): Map<string, string> {
   return values;
 }
 
-/** The same by the names of their fields in the ledger. */
+/** Returns the values of a bucket's settings, by the names of their fields in the ledger. */
 export function fieldsOfSettings(bucket: Bucket): Map<string, string> {
   const generation = generationOf(bucket.metadata);
   return new Map([...settingsOf(bucket)].map(([name, value]) => [fieldOf(generation, name), value]));
@@ -112,19 +112,19 @@ export function encodeSetting(document: Uint8Array, ownDocument: Uint8Array = EM
   return JSON.stringify(revocationId === "" ? documents : [...documents, revocationId]);
 }
 
-/** "" if the value has none. */
+/** Returns the revocation id in a setting's value, or "" if the value has none. */
 export function revocationIdIn(value: string | null | undefined): string {
   return value == null ? "" : (Value.parse(JSON.parse(value))[2] ?? "");
 }
 
-/** Both documents are empty for null. */
+/** Decodes a setting's value. Both documents are empty for null. */
 export function decodeSetting(value: string | null): readonly [document: Uint8Array, ownDocument: Uint8Array] {
   if (value === null) return [EMPTY, EMPTY];
   const [document, own] = Value.parse(JSON.parse(value));
   return [Uint8Array.fromBase64(document), Uint8Array.fromBase64(own)];
 }
 
-/** Object lock and versioning are never switched off. */
+/** Returns whether another site's setting may be applied. Object lock and versioning are never switched off. */
 export function isAcceptable(name: string, document: Uint8Array, hasLock: boolean): boolean {
   if (name === "objectLock") return document.length > 0;
   if (name !== "versioning") return true;
@@ -133,7 +133,10 @@ export function isAcceptable(name: string, document: Uint8Array, hasLock: boolea
   return status === "Enabled" && !(hasLock && (excludeFolders || excludedPrefixes.length > 0));
 }
 
-/** A bucket comes with its settings, so that no object arrives before its lock, policy or encryption. */
+/**
+ * Builds a bucket from another site's values. A bucket comes with its settings, so that no object arrives before its
+ * lock, policy or encryption.
+ */
 export function newBucketOf(generation: number, values: FieldValues): NewBucket {
   const documents: NewBucket["documents"] = { versioning: VERSIONING_ENABLED };
   const own = new Map<OwnDocument, Uint8Array>();

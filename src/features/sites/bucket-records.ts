@@ -87,7 +87,7 @@ export class BucketRecords implements RecordSource {
     return this.contentOf(await this.objects.buckets.readCurrent(nameOf(subject)));
   }
 
-  /** After the identities, which the settings may name. */
+  /** Ranks buckets after the identities, which the settings may name. */
   rank(): number {
     return 9;
   }
@@ -182,7 +182,8 @@ export class BucketRecords implements RecordSource {
   }
 
   /**
-   * `earlier` is a bucket of a lower generation that has come back. To return without a change declines the removal.
+   * Follows another site's removal of a bucket, unless the bucket has unseen writes here. `earlier` is a bucket of a
+   * lower generation that has come back. To return without a change declines the removal.
    */
   private async removeOrKeep(bucket: Bucket, earlier: Arrival | null): Promise<void> {
     const { removals } = this;
@@ -276,7 +277,10 @@ export class BucketRecords implements RecordSource {
   }
 }
 
-/** A site has one bucket of a name, so its records bring at most one. */
+/**
+ * Returns the bucket that the values create, or null. A site has one bucket of a name, so its records bring at most
+ * one.
+ */
 function arrivalIn(values: SubjectWrite["values"]): Arrival | null {
   for (const [field, value] of values) {
     const { generation, name } = parseField(field);
@@ -322,8 +326,9 @@ function changedMeanwhile(): SiteError {
 }
 
 /**
- * The peer has yet to learn of the removal, and will then follow it or bring the bucket back. Declining its records
- * would remove these settings from a bucket that comes back.
+ * Returns the error for records of a bucket that was removed here. The peer has yet to learn of the removal, and will
+ * then follow it or bring the bucket back. Declining its records would remove these settings from a bucket that comes
+ * back.
  */
 function ofRemovedBucket(): SiteError {
   return new SiteError("Changed", "the bucket was removed here");

@@ -59,7 +59,10 @@ export class BucketRemovals {
     this.objects = deps.objects;
   }
 
-  /** For a client's removal. Throws BucketNotEmpty if another site would bring the bucket back with known versions. */
+  /**
+   * Checks with the other sites that a client may remove the bucket. Throws BucketNotEmpty if another site would bring
+   * the bucket back with known versions.
+   */
   async check(bucket: Bucket): Promise<void> {
     const { name } = bucket;
     const firstPage = await this.pages(name).next();
@@ -90,7 +93,7 @@ export class BucketRemovals {
   }
 
   /**
-   * For a bucket that another site has removed: whether it has versions here that no site has deleted. Throws SiteError
+   * Returns whether a bucket that another site has removed has versions here that no site has deleted. Throws SiteError
    * while their deletes may be on the way from a third site, and if this site has deleted versions again from a backup.
    */
   async hasUnseenData(bucket: Bucket): Promise<boolean> {
@@ -182,7 +185,10 @@ export class BucketRemovals {
     return { kind: "removed" };
   }
 
-  /** Delete markers do not count: each site's lifecycle makes its own, which outlast the versions below them. */
+  /**
+   * Returns whether a bucket has any versions. Delete markers do not count: each site's lifecycle makes its own, which
+   * outlast the versions below them.
+   */
   async hasData(name: string): Promise<boolean> {
     for await (const entries of this.pages(name)) {
       if (entries.some(({ versions }) => versions.some(({ isDeleteMarker }) => !isDeleteMarker))) return true;
@@ -246,8 +252,9 @@ function notEmpty(bucket: string, message: string): ObjectError {
 }
 
 /**
- * These versions are no unseen writes: this site or another one has deleted them before. Sending them would undo their
- * deletes on all sites. They are not deleted either, because clients may have written here since the restore.
+ * Returns the error for a removed bucket whose versions came back from a backup. These versions are no unseen writes:
+ * this site or another one has deleted them before. Sending them would undo their deletes on all sites. They are not
+ * deleted either, because clients may have written here since the restore.
  */
 export function fromBackup(): SiteError {
   return new SiteError(

@@ -76,7 +76,10 @@ export function subjectText(subject: string): string {
   return `${document.type} ${name}`;
 }
 
-/** MinIO made its rules on all sites, and they end with their bucket. So a rule on only one site shows a removal. */
+/**
+ * Describes the buckets of `site` that `other` lacks or does not share. MinIO made its rules on all sites, and they end
+ * with their bucket. So a rule on only one site shows a removal.
+ */
 function bucketDrift(site: DriftingSite, other: DriftingSite): Drift[] {
   const theirs = new Map(other.takeover.buckets.map(({ name, sharedWith }) => [name, sharedWith]));
   return site.takeover.buckets.flatMap(({ name, sharedWith }): Drift[] => {
@@ -101,7 +104,10 @@ function comparable(site: DriftingSite, other: DriftingSite): Map<string, Side> 
   return new Map(records.map((record) => [`${record.field} ${record.subject}`, { site, record }]));
 }
 
-/** A value of which `other` has no record. Either it is new, or `other` has removed it while it still ran MinIO. */
+/**
+ * Classifies a value of which `other` has no record. Either it is new, or `other` has removed it while it still ran
+ * MinIO.
+ */
 function driftOfOne({ site, record }: Side, other: DriftingSite): Drift {
   const { timeMs, revocation } = record.entry;
   const ownSinceMs = site.takeover.sinceMs;

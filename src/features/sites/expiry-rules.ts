@@ -115,7 +115,7 @@ function rulesOf(bucket: Bucket): Rule[] {
   });
 }
 
-/** A document that is not XML has none. */
+/** Returns the Rule elements of a lifecycle document. A document that is not XML has none. */
 function ruleElementsIn(document: Uint8Array): readonly XmlElement[] {
   if (document.length === 0) return [];
 

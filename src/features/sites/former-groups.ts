@@ -21,12 +21,15 @@ export type FormerGroups = z.infer<typeof FormerGroups>;
 
 const DOCUMENT = documentType({ name: PATH, version: 1, schema: FormerGroups, ifDamaged: "throw" });
 
-/** Null if the site has never had to note a group. */
+/** Reads the groups to which this site has belonged, or returns null if the site has never had to note a group. */
 export function readFormerGroups(documents: ConfigDocuments): Promise<FormerGroups | null> {
   return DOCUMENT.at(documents, PATH).read();
 }
 
-/** Call it before the stored `membership` is changed, so that no crash lets the site leave without a trace. */
+/**
+ * Records that this site has belonged to a group. Call it before the stored `membership` is changed, so that no crash
+ * lets the site leave without a trace.
+ */
 export async function noteGroup(
   documents: ConfigDocuments,
   membership: Membership,

@@ -116,8 +116,9 @@ export class IamRecords implements RecordSource {
   }
 
   /**
-   * A partly applied change must not grant any permission. So keys are removed first, and are added after the policies,
-   * groups and mappings that may restrict them.
+   * Returns the position of a write in the order in which changes are applied. A partly applied change must not grant
+   * any permission. So keys are removed first, and are added after the policies, groups and mappings that may restrict
+   * them.
    */
   rank(subject: string, isRemoval: boolean): number {
     const name = nameOf(subject);
@@ -190,7 +191,7 @@ export class IamRecords implements RecordSource {
     };
   }
 
-  /** Null for a document that has no effect, or that is local. */
+  /** Encodes a document for other sites. Returns null for a document that has no effect, or that is local. */
   private portable(name: DocumentName, stored: Stored): Uint8Array | null {
     const undated = { createdNs: 0n, updatedNs: 0n };
     if ("members" in stored) return encodeGroup({ ...stored, ...undated });

@@ -13,8 +13,8 @@ export interface JoiningSite extends ResponseOf<"describe"> {
 }
 
 /**
- * `sites` with a list of sites are the members of one group. Returns what the operator should know about the merge, as
- * sentences. Throws SiteError.
+ * Checks that the sites can form one group, and throws SiteError otherwise. Those of `sites` that have a list of sites
+ * are the members of one group already. Returns what the operator should know about the merge, as sentences.
  */
 export function checkJoin(sites: readonly JoiningSite[]): string[] {
   const pairs = sites.flatMap((one, at) => sites.slice(at + 1).map((other) => [one, other] as const));
@@ -57,7 +57,9 @@ function checkSettings(one: JoiningSite, other: JoiningSite): void {
   );
 }
 
-/** The lists that MinIO has left must agree. Otherwise its rules and records are not about these sites. */
+/**
+ * Checks that the lists of sites that MinIO has left agree. Otherwise its rules and records are not about these sites.
+ */
 function checkMinioPeers(site: JoiningSite, all: readonly JoiningSite[]): void {
   const { name, takeover, membership } = site;
   if (takeover === null || membership !== null) return;
@@ -104,7 +106,10 @@ function collisionsOf(site: JoiningSite, other: JoiningSite): string[] {
   return site.identities.filter(([subject, meaning]) => collides(subject, meaning)).map(([subject]) => subject);
 }
 
-/** Sites that have shared their identities must have the same ones: what only one has, the other may have revoked. */
+/**
+ * Checks two sites that were in one group before. Sites that have shared their identities must have the same ones: what
+ * only one has, the other may have revoked.
+ */
 function checkReunion(one: JoiningSite, other: JoiningSite): void {
   if (new Set(groupsOf(one)).isDisjointFrom(new Set(groupsOf(other)))) return;
 
@@ -139,7 +144,7 @@ function surplusOf(site: JoiningSite, other: JoiningSite): string[] {
   return names.map((name) => `${name} is only on ${site.name}`);
 }
 
-/** 0 for a site that is in a group. */
+/** Returns when a site left its last group, in ms since 1970, or 0 if it is in a group or never was. */
 function leftMsOf({ membership, former }: JoiningSite): number {
   return membership === null ? (former?.untilMs ?? 0) : 0;
 }

@@ -72,7 +72,7 @@ export class RecordLedger {
     return this.decode(shard, await this.deps.documents.read(pathOf(shard)));
   }
 
-  /** By shard. */
+  /** Returns the digest of each shard. */
   digests(): Promise<ShardDigest[]> {
     return mapLimit(ALL_SHARDS, READS_AT_ONCE, async (shard) => {
       const cached = this.cached(shard);
@@ -83,7 +83,10 @@ export class RecordLedger {
     });
   }
 
-  /** `edit` changes the map in place. It is called again if another node changes the shard meanwhile. */
+  /**
+   * Changes a shard, and tells the other nodes. `edit` changes the map in place. It is called again if another node
+   * changes the shard meanwhile.
+   */
   async change(shard: number, edit: (subjects: Map<string, SubjectState>) => Promise<void> | void): Promise<void> {
     const { documents, register, clock } = this.deps;
     let isChanged = false;

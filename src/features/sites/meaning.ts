@@ -14,7 +14,9 @@ import { inlineDocument, isEmptyPolicy } from "#domain/iam/principals.ts";
 import { decodeSetting } from "./bucket-fields.ts";
 import { hashOf } from "./records.ts";
 
-/** A hash, or null for a stored copy of a canned policy, which means the same as no document. */
+/**
+ * Hashes a document's meaning. Returns null for a stored copy of a canned policy, which means the same as no document.
+ */
 export function meaningOfDocument(
   name: string,
   stored: StoredIdentity | StoredGroup | StoredMapping | StoredPolicy,
@@ -34,7 +36,9 @@ function meaningOfIdentity(identity: StoredIdentity): string {
   return hashOf(canonical({ secretKey, isEnabled, parentUser, groups, userId, policy, expires: `${expiresNs}` }));
 }
 
-/** A hash. `value` is that of a field of a bucket's setting, or null if it is not set. */
+/**
+ * Hashes the meaning of a bucket setting. `value` is that of a field of a bucket's setting, or null if it is not set.
+ */
 export function meaningOfSetting(value: string | null): string {
   const documents = decodeSetting(value).map((document) => canonicalText(Buffer.from(document).toString()));
   return hashOf(JSON.stringify(documents));

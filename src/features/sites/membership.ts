@@ -131,7 +131,10 @@ export function adopted(
   return { membership, secrets, sinceMs, minioArns, keepsLedger };
 }
 
-/** Null: this site belongs to no group. Throws QuorumError, SealError, FormatError and NewerDocumentError. */
+/**
+ * Reads this site's membership, or returns null if the site belongs to no group. Throws QuorumError, SealError,
+ * FormatError or NewerDocumentError if the document is unavailable, undecryptable, damaged or of a newer release.
+ */
 export function readMembership(documents: ConfigDocuments): Promise<StoredMembership | null> {
   return DOCUMENT.at(documents, MEMBERSHIP_PATH).read();
 }

@@ -61,7 +61,10 @@ export class MinioSites {
   private unfinished = 0;
   private readonly limiter: LogLimiter;
 
-  /** `groupOf` throws while it is not known whether the site belongs to a group. */
+  /**
+   * Sets up the recording of changes on a site that was taken over from MinIO. `groupOf` throws while it is not known
+   * whether the site belongs to a group.
+   */
   constructor(
     private readonly deps: SiteDeps,
     private readonly groupOf: () => SiteGroup | null,
@@ -87,7 +90,7 @@ export class MinioSites {
     this.sync = new RecordSync(ledger, [new IamRecords(iam), buckets], id, clock, { backdates: true });
   }
 
-  /** Called when a bucket, an identity or the list of sites may have changed. */
+  /** Schedules a pass, because a bucket, an identity or the list of sites may have changed. */
   changed(): void {
     this.loop.wake();
   }
@@ -97,7 +100,10 @@ export class MinioSites {
     return minioPeersIn(await this.deps.documents.read(MINIO_STATE_PATH));
   }
 
-  /** For the checks before a join. Null if this site has no history with sites of MinIO. Throws SiteError. */
+  /**
+   * Returns this site's history with MinIO sites for the checks before a join, or null if there is none. Throws
+   * SiteError if a change cannot be recorded.
+   */
   async describe(): Promise<TakeoverHistory | null> {
     const group = this.groupOf();
     const peers = await this.peers();
@@ -129,7 +135,7 @@ export class MinioSites {
     return new Map(peers.map(({ id }) => [id, arnsOf(id)]));
   }
 
-  /** Call it when the ledger was cleared. Changes are then recorded from the next pass on. */
+  /** Restarts the recording after the ledger was cleared. Changes are then recorded from the next pass on. */
   async forgetRecords(): Promise<void> {
     if (!this.mayHavePeers) return;
 
@@ -207,7 +213,7 @@ export class MinioSites {
     return ((await document.read()) ?? now).sinceMs;
   }
 
-  /** Throws UnreadableBucket. */
+  /** Returns all buckets. Throws UnreadableBucket if the settings of a bucket cannot be read. */
   private async buckets(): Promise<Bucket[]> {
     const { buckets } = this.deps.objects;
     const all: Bucket[] = [];

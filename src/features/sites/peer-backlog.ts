@@ -43,7 +43,7 @@ export class PeerBacklog {
 
   constructor(private readonly clock: Clock) {}
 
-  /** The peer has sent all that it had queued for the bucket before this time, in ms since 1970. */
+  /** Returns the time, in ms since 1970, up to which the peer has sent all that it had queued for the bucket. */
   sentUntilMs(bucket: string): number {
     return this.reportedMs - (this.agesMs.get(bucket) ?? 0);
   }

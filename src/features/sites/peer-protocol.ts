@@ -121,7 +121,10 @@ export class PeerClient implements RemoteRecords {
   private readonly client: RemoteClient;
   readonly #secret: string;
 
-  /** `isPassword`: a person has chosen the secret, so the key is derived in the expensive way. */
+  /**
+   * Creates a client for another site. `isPassword` means that a person has chosen the secret, so the key is derived in
+   * the expensive way.
+   */
   constructor(
     endpoint: RemoteEndpoint,
     private readonly deps: PeerDeps,
@@ -131,6 +134,7 @@ export class PeerClient implements RemoteRecords {
     this.#secret = endpoint.credentials.secretKey;
   }
 
+  /** Makes an encrypted call to the site. Throws RemoteError if the request fails or the response is invalid. */
   async call<Call extends PeerCall>(
     call: Call,
     request: RequestOf<Call>,

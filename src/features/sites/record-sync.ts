@@ -46,7 +46,7 @@ export type RecordValues = ReadonlyMap<string, ReadonlyMap<string, string>>;
 /** Read access to a peer's records. */
 export interface RemoteRecords {
   shard(shard: number): Promise<Subjects>;
-  /** The response may leave subjects out. */
+  /** Fetches the current values of subjects. The response may leave subjects out. */
   values(subjects: readonly string[]): Promise<RecordValues>;
 }
 
@@ -194,7 +194,7 @@ export class RecordSync {
     return new Map(entries.filter(([field]) => source?.knows(subject, field) === true));
   }
 
-  /** `batch` is of one shard and one source. */
+  /** Fetches and applies another site's newer values. All of `batch` belongs to one shard and one source. */
   private async apply(remote: RemoteRecords, batch: readonly Incoming[], result: SyncResult): Promise<void> {
     const first = batch[0]?.subject ?? "";
     const shard = shardOf(first);
@@ -292,7 +292,7 @@ export class RecordSync {
     return Object.entries(fields).flatMap(([field, entry]) => (source?.confirms?.(field) === true ? [entry] : []));
   }
 
-  /** Undefined for a subject of a newer release. */
+  /** Returns the source that owns a subject, or undefined for a subject of a newer release. */
   private findSource(subject: string): RecordSource | undefined {
     return this.sources.find(({ prefix }) => subject.startsWith(prefix));
   }

@@ -89,7 +89,7 @@ export interface SubjectWrite {
 export interface RecordSource {
   /** All its subjects begin with this. */
   readonly prefix: string;
-  /** False for a subject or field of a newer release. It is left alone. */
+  /** Returns whether this release knows the subject and the field. Those of a newer release are left alone. */
   knows(subject: string, field: string): boolean;
   /** Whether the ledger notes when all sites have an entry of this field. Each note costs a write of the shard. */
   confirms?(field: string): boolean;
@@ -116,7 +116,7 @@ export function hashesOf({ values }: Content): Hashes {
   return new Map([...values].map(([field, value]) => [field, hashOf(value)]));
 }
 
-/** From 0 to SHARDS - 1, the same on every site. */
+/** Returns a subject's shard, from 0 to SHARDS - 1. The result is the same on every site. */
 export function shardOf(subject: string): number {
   return Bun.hash.crc32(subject) % SHARDS;
 }
@@ -188,13 +188,16 @@ export function observed(state: SubjectState, content: Content, observer: Observ
   return stateOf(fields, pending, content.expiresMs ?? state.expiresMs);
 }
 
-/** Undefined if the field's changes are ordered by their times alone. */
+/** Returns the revocation id of a field, or undefined if the field's changes are ordered by their times alone. */
 function revocationIdOf({ revocationId, revocableField }: Content, field: string): string | undefined {
   if (revocableField === undefined) return revocationId;
   return field === revocableField && revocationId !== "" ? revocationId : undefined;
 }
 
-/** A document of MinIO has no revocation id. It ranks below every revocation, whatever their times are. */
+/**
+ * Dates an entry back to when its value was written. A document of MinIO has no revocation id. It ranks below every
+ * revocation, whatever their times are.
+ */
 function backdated(content: Content, field: string, now: RecordEntry): RecordEntry {
   const id = revocationIdOf(content, field);
   const timeMs = Math.min(now.timeMs, Math.max(0, content.writtenMs?.get(field) ?? now.timeMs));

@@ -171,7 +171,10 @@ async function describe(sites: SiteReplication, address: SiteAddress): Promise<C
   }
 }
 
-/** Any response to a request for the list of buckets names the server and its region, even a refusal. */
+/**
+ * Finds out a server's software and region. Any response to a request for the list of buckets names the server and its
+ * region, even a refusal.
+ */
 async function identify(client: RemoteClient): Promise<{ readonly server: string; readonly region: string }> {
   const { headers } = await client
     .call({ method: "GET", path: "/", query: { "max-buckets": "1" }, timeoutMs: 10_000 })
@@ -252,7 +255,8 @@ export async function setExpiryReplication(sites: SiteReplication, isOn: boolean
 
 /**
  * Removes the named sites, or all if `names` is null. They keep their data. A site that only MinIO had joined is
- * removed here alone. Returns the failures.
+ * removed here alone. Returns the failures. Throws SiteError if there is no group, if a name is unknown, or if `names`
+ * is empty.
  */
 export async function removeSites(sites: SiteReplication, names: readonly string[] | null): Promise<string[]> {
   const minioPeers = await sites.minio.peers();
@@ -271,7 +275,10 @@ export async function removeSites(sites: SiteReplication, names: readonly string
   return await publish(sites, group, staying, peers);
 }
 
-/** The peers come first: once this site has adopted a list without them, it could not try again. */
+/**
+ * Sends a new list of sites to the peers, adopts the list, and returns the failures. The peers come first: once this
+ * site has adopted a list without them, it could not try again.
+ */
 async function publish(
   sites: SiteReplication,
   group: SiteGroup,

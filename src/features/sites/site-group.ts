@@ -49,7 +49,7 @@ export interface SiteDeps
 }
 
 export interface GroupHost {
-  /** Called with every list of sites that a peer shows. */
+  /** Receives every list of sites that a peer shows. */
   adopt(membership: Membership): Promise<void>;
   /** Whether a site of MinIO may still join, which must then learn of every removal since the takeover. */
   keepsRemovals(): boolean;
@@ -147,7 +147,7 @@ export class SiteGroup {
     return sites.filter(({ id, token }) => id !== this.own.id && this.stored.secrets[token] === undefined);
   }
 
-  /** Called when a bucket or an identity may have changed. */
+  /** Schedules a pass, because a bucket or an identity may have changed. */
   changed(what: "bucket" | "identity"): void {
     if (what === "bucket") {
       for (const peer of this.peers) peer.resends = RESENDS;
@@ -165,7 +165,7 @@ export class SiteGroup {
     return generationAfter(await this.recordsOf(BUCKET_PREFIX + name));
   }
 
-  /** Throws BucketNotEmpty unless a client may remove the bucket. */
+  /** Checks that a client may remove the bucket. Throws BucketNotEmpty otherwise. */
   async checkRemoval(bucket: Bucket): Promise<void> {
     await this.removals.check(bucket);
 
@@ -175,8 +175,9 @@ export class SiteGroup {
   }
 
   /**
-   * Throws SiteError if the access key has existed before, and a site does not respond. That site may have revoked it,
-   * and a key that is removed and made again here would be the later record.
+   * Checks that an access key may be created. Throws SiteError if the access key has existed before, and a site does
+   * not respond. That site may have revoked it, and a key that is removed and made again here would be the later
+   * record.
    */
   async checkNewKey(accessKey: string): Promise<void> {
     const { fields } = await this.recordsOf(identityPath("service", accessKey));
@@ -212,7 +213,10 @@ export class SiteGroup {
     return result;
   }
 
-  /** `pass` returns whether it has done all its work. If not, it is retried with backoff. */
+  /**
+   * Adds a background loop that runs `pass`. `pass` returns whether it has done all its work. If not, it is retried
+   * with backoff.
+   */
   private loopOf(name: string, site: string, pass: () => Promise<boolean>): Loop {
     const { objects, peers, loops } = this.deps;
     const pollMs = POLL_MS * Math.max(1, peers.place.count / 4);
@@ -305,7 +309,10 @@ export class SiteGroup {
     return ALL_SHARDS.filter((shard) => own[shard]?.hash !== digests[shard]);
   }
 
-  /** A version can overtake the setting that it needs, such as object lock. Now the peer has the same settings. */
+  /**
+   * Queues the versions again that a peer has refused. A version can overtake the setting that it needs, such as object
+   * lock. Now the peer has the same settings.
+   */
   private async resendRefused(peer: PeerState): Promise<void> {
     const { replicator, objects } = this.deps;
     // The refusal may be recorded after the setting has arrived, so the next comparison resends too.

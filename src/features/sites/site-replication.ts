@@ -105,18 +105,18 @@ export class SiteReplication implements RuleSource, GroupHost {
     await Promise.all([this.current?.stop(), this.reloading.stop(), this.minio.loop.stop(), this.background]);
   }
 
-  /** Aborted when the server stops. */
+  /** A signal that aborts when the server stops. */
   get signal(): AbortSignal {
     return this.stopping.signal;
   }
 
-  /** Null if this site belongs to no group. Throws QuorumError while that is not known. */
+  /** This site's group, or null if the site belongs to none. Throws QuorumError while that is not known. */
   get group(): SiteGroup | null {
     if (this.current === undefined) throw this.unreadable();
     return this.current;
   }
 
-  /** Throws SiteError if this site belongs to no group. */
+  /** Returns this site's group. Throws SiteError if this site belongs to no group. */
   requireGroup(): SiteGroup {
     const { group } = this;
     if (group === null) throw new SiteError("NotMember", "Site replication is not enabled on this site.");
@@ -206,7 +206,7 @@ export class SiteReplication implements RuleSource, GroupHost {
     }));
   }
 
-  /** For the metrics. */
+  /** Returns the state of each peer, for the metrics. */
   facts(): readonly SiteFacts[] {
     const nowMs = this.deps.clock.nowMs();
     return (this.current?.peers ?? []).map(({ site, isOnline, lastEqualMs, failures }) => ({

@@ -30,7 +30,10 @@ export class HashingSource implements Source {
   private unsaved: Uint8Array[] = [];
   private savedPages = 0;
 
-  /** `name` is that of the remote object. A journal record must name it already, so that its pages are cleaned up. */
+  /**
+   * Wraps a source to hash its blocks. `name` is that of the remote object. A journal record must name it already, so
+   * that its pages are cleaned up.
+   */
   constructor(
     private readonly documents: Documents,
     private readonly name: string,

@@ -38,7 +38,7 @@ export function etagCheck(version: Version): BlockCheck | null {
   return md5Check(sizes, (digests) => Bun.CryptoHasher.hash("md5", Buffer.concat(digests), "hex") === expected);
 }
 
-/** `isRight` gets the MD5 of each part. */
+/** Returns a check that hashes the blocks in order, and passes the MD5 of each part to `isRight`. */
 function md5Check(partSizes: readonly number[], isRight: (digests: readonly Uint8Array[]) => boolean): BlockCheck {
   const digests: Uint8Array[] = [];
   let hasher = new Bun.CryptoHasher("md5");

@@ -44,7 +44,10 @@ export async function writeRecord(store: Store, id: string, record: JournalRecor
   return path;
 }
 
-/** Returns null if the record is gone or damaged. Throws QuorumError and NewerDocumentError. */
+/**
+ * Reads a journal record, or returns null if the record is gone or damaged. Throws QuorumError if too few drives
+ * respond, and NewerDocumentError for a record of a newer release.
+ */
 export function readRecord(store: Store, path: string): Promise<JournalRecord | null> {
   return DOCUMENT.at(store, path).read();
 }

@@ -4,8 +4,8 @@ import { addTierMetrics } from "./metrics.ts";
 import { Tiers } from "./tiers.ts";
 
 /**
- * Open it before anything can overwrite or delete a version: without it, the version's data would stay in their tier
- * for ever. Its work starts and stops with the node's jobs.
+ * Opens the tiering feature. Call it before anything can overwrite or delete a version, or the version's data would
+ * stay in their tier for ever. Its work starts and stops with the node's jobs.
  */
 export async function openTiers(
   node: Node,

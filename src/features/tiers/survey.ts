@@ -55,7 +55,7 @@ export async function* listVersions(survey: Omit<Survey, "tiers" | "tier">): Asy
 
 /**
  * Reports versions whose remote object is missing or has another size, and remote objects that no version names. With
- * `readsContent` it also downloads and verifies each object.
+ * `readsContent` it also downloads and verifies each object. Throws TierUnavailable if the tier is not configured.
  */
 export async function* verifyTier(survey: Survey, readsContent: boolean): AsyncGenerator<Line> {
   const client = await survey.tiers.registry.clientOf(survey.tier);
@@ -116,7 +116,7 @@ export async function* recallTier(survey: Survey): AsyncGenerator<Line> {
   yield { versions, isDone: true };
 }
 
-/** `check` returns a problem or null. Returns the number of versions. */
+/** Runs `check` on each version in the tier, and yields the problems that it finds. Returns the number of versions. */
 async function* visit(
   survey: Survey,
   check: (place: KeyName, version: StoredVersion, remote: RemoteData) => Promise<string | null>,

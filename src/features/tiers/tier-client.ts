@@ -34,7 +34,10 @@ export class TierClient {
     this.options = { signal, timeoutMs: TIMEOUT_MS };
   }
 
-  /** Checks that the object has `sizeBytes`, and that the whole range arrives. */
+  /**
+   * Streams a range of a remote object. Throws RemoteError if the request fails, if the object does not have
+   * `sizeBytes`, or if the range arrives incomplete.
+   */
   async read(
     remote: Remote,
     sizeBytes: number,
@@ -64,7 +67,7 @@ export class TierClient {
     }
   }
 
-  /** Returns null if the object does not exist. */
+  /** Returns the size and version id of a remote object, or null if the object does not exist. */
   async head(remote: Remote): Promise<{ readonly sizeBytes: number; readonly versionId: string } | null> {
     const headers = await this.bucket.head(this.prefix + remote.name, this.optionsFor(remote));
     if (headers === null) return null;
@@ -94,7 +97,10 @@ export class TierClient {
     return completed.headers.get("x-amz-version-id") ?? "";
   }
 
-  /** Deletes by version id, because a versioned bucket would otherwise keep the data under a delete marker. */
+  /**
+   * Deletes by version id, because a versioned bucket would otherwise keep the data under a delete marker. Throws
+   * RemoteError if a request fails.
+   */
   async remove({ name, versionId }: Remote): Promise<void> {
     const found = versionId === "" ? await this.head({ name, versionId }) : { versionId };
     if (found === null) return;
@@ -112,7 +118,9 @@ export class TierClient {
     for (const upload of uploads) await upload.abort(this.options);
   }
 
-  /** Yields the names of all objects below the tier's prefix. */
+  /**
+   * Yields the names of all objects below the tier's prefix. Throws RemoteError if the listing fails or does not end.
+   */
   async *list(): AsyncGenerator<string> {
     const { bucket, prefix } = this;
     let emptyPages = 0;

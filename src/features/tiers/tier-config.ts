@@ -50,7 +50,10 @@ export function backendOf({ Type, S3, MinIO }: TierConfig): Backend | null {
   return null;
 }
 
-/** Throws QuorumError, FormatError, or ObjectError if the KMS fails. */
+/**
+ * Reads the configuration of the tiers. Throws QuorumError if too few drives respond, FormatError if the document is
+ * damaged, and ObjectError if the KMS fails.
+ */
 export async function readTiers(ctx: ObjectContext): Promise<StoredTiers> {
   await using reader = await ctx.store.openVersion(CONFIG_PLACE.bucket, CONFIG_PLACE.key);
   if (reader === null) return { tiers: new Map(), modTimeNs: null };

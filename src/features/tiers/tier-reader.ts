@@ -30,7 +30,7 @@ export function isTampered(error: unknown): boolean {
 }
 
 export class TierReader {
-  /** `pool`: clients and the server's own work each have one, so that neither waits for the other. */
+  /** Creates a reader. Clients and the server's own work each have a `pool`, so that neither waits for the other. */
   constructor(
     private readonly objects: ObjectContext,
     private readonly pool: () => BlockPool,
@@ -78,7 +78,10 @@ export class TierReader {
     return true;
   }
 
-  /** Decryption authenticates each package, and decompression checks the CRC of each block. */
+  /**
+   * Streams the decrypted and decompressed content of a remote version. Decryption authenticates each package, and
+   * decompression checks the CRC of each block.
+   */
   private async decode(place: KeyName, version: StoredVersion, remote: RemoteData, sink: ByteSink): Promise<void> {
     // Without these entries, `contentOf` does not choose a source of its own.
     const metaSys = new Map(version.metaSys);
@@ -102,7 +105,7 @@ export class TierReader {
     return (await hashCheck(this.objects.store, name, version, 0)) !== null;
   }
 
-  /** `fallback` is used if the version has no hashes. */
+  /** Streams and verifies a range of a remote object. `fallback` is used if the version has no hashes. */
   private async readRange(
     remote: RemoteData,
     version: StoredVersion,
@@ -136,7 +139,7 @@ export class TierReader {
   }
 }
 
-/** Without a client, the bucket counts as one. Its slow downloads could otherwise hold the whole pool. */
+/** Assigns a sink without a client to its bucket's share. Slow downloads could otherwise hold the whole pool. */
 function inShareOf({ bucket }: KeyName, sink: ByteSink): ByteSink {
   return { write: (bytes) => sink.write(bytes), client: sink.client ?? { user: `\0${bucket}`, address: "" } };
 }

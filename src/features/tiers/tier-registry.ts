@@ -18,7 +18,7 @@ export class TierRegistry {
   private cached: Promise<Configs> | null = null;
   private presence: Presence = "unknown";
 
-  /** `signal` ends all requests to tiers. */
+  /** Creates the registry, which follows changes of the configuration. `signal` ends all requests to tiers. */
   constructor(
     private readonly objects: ObjectContext,
     private readonly register: ChangeRegister,
@@ -46,7 +46,7 @@ export class TierRegistry {
     if (this.presence === "unknown") this.presence = found;
   }
 
-  /** Throws as `readTiers`. */
+  /** Returns the cached configuration of all tiers. Throws like `readTiers`. */
   async all(): Promise<Configs> {
     this.cached ??= readTiers(this.objects).then(({ tiers }) => tiers);
     try {
@@ -74,7 +74,7 @@ export class TierRegistry {
     this.changes.emit();
   }
 
-  /** Throws TierUnavailable if there is no such tier of a supported type. */
+  /** Returns a client for a tier. Throws TierUnavailable if there is no such tier of a supported type. */
   async clientOf(name: string): Promise<TierClient> {
     const config = (await this.all()).get(name);
     const backend = config === undefined ? null : backendOf(config);
@@ -89,8 +89,9 @@ export class TierRegistry {
   }
 
   /**
-   * An unreadable configuration counts as one with tiers, which only costs a read before each overwrite. An error must
-   * not reach the ChangeRegister: it would stop renewing the lease of all caches, on which every sign-in depends.
+   * Checks again whether any tier is configured. An unreadable configuration counts as one with tiers, which only costs
+   * a read before each overwrite. An error must not reach the ChangeRegister: it would stop renewing the lease of all
+   * caches, on which every sign-in depends.
    */
   private async followChange(): Promise<void> {
     const found = await presenceIn(this.objects).catch((): Presence => "unknown");

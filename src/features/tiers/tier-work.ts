@@ -99,8 +99,9 @@ export class TierWork {
   }
 
   /**
-   * Claim, record, upload, commit. The claim precedes the record, and the sweep withdraws it before it deletes. So an
-   * object that a sweep has deleted can never be committed, however slow this node is.
+   * Moves a version to a tier in four steps: claim, record, upload, commit. The claim precedes the record, and the
+   * sweep withdraws it before it deletes. So an object that a sweep has deleted can never be committed, however slow
+   * this node is.
    */
   private async transition(place: KeyName, { versionId, writeStamp }: StoredVersion, tier: string): Promise<void> {
     const { store, rng, time } = this.objects;
@@ -305,7 +306,7 @@ export class TierWork {
     );
   }
 
-  /** Throws ObjectTampered if the remote object is missing or has changed. */
+  /** Downloads and verifies a remote object. Throws ObjectTampered if the remote object is missing or has changed. */
   private async requireIntact(place: KeyName, version: StoredVersion, remote: RemoteData): Promise<void> {
     const found = await this.request(remote.tier, (client) => client.head(remote));
     if (found?.sizeBytes !== version.sizeBytes) {
@@ -357,7 +358,7 @@ export class TierWork {
     return isDone;
   }
 
-  /** Null if nobody wants the bucket's events. */
+  /** Builds the event for a version, or returns null if nobody wants the bucket's events. */
   private async eventOf(place: KeyName, version: StoredVersion, name: string): Promise<ObjectEvent | null> {
     const bucket = await this.objects.buckets.get(place.bucket);
     if (bucket === null || !this.objects.hooks.events.isWanted(bucket)) return null;
@@ -375,7 +376,10 @@ export class TierWork {
     await new VersionWrite(this.objects, bucket, target).commit(reads, decide);
   }
 
-  /** All tiers share the queues. Without the backoff, a frozen tier would occupy them for one timeout per key. */
+  /**
+   * Sends a request to a tier, unless the tier has timed out recently. All tiers share the queues. Without the backoff,
+   * a frozen tier would occupy them for one timeout per key.
+   */
   private async request<T>(tier: string, send: (client: TierClient) => Promise<T>): Promise<T> {
     const { clock } = this.objects;
     const timedOutMs = this.timedOutMs.get(tier) ?? Number.NEGATIVE_INFINITY;
@@ -392,7 +396,10 @@ export class TierWork {
     }
   }
 
-  /** The tier may hang on one object only, which must not stop the work on all others. */
+  /**
+   * Pauses the requests to a tier, and ends the pause early if a probe succeeds. The tier may hang on one object only,
+   * which must not stop the work on all others.
+   */
   private backOff(tier: string, client: TierClient): void {
     this.timedOutMs.set(tier, this.objects.clock.elapsedMs());
     client.head({ name: "probe", versionId: "" }).then(

@@ -130,6 +130,10 @@ export class Tiers implements TierAccess {
     return new Set(this.mayExist ? (await this.registry.all()).keys() : []);
   }
 
+  /**
+   * Streams a range of a version from its tier. Throws TierUnavailable if the tier cannot be read, and ObjectTampered
+   * if the data fail verification.
+   */
   async stream(
     remote: RemoteData,
     version: StoredVersion,
@@ -184,7 +188,10 @@ export class Tiers implements TierAccess {
     ];
   }
 
-  /** All tiers share the memory for reads. Reads of a frozen one fail at once, or their timeouts would hold it all. */
+  /**
+   * Sends a read to a tier, unless the tier is frozen. All tiers share the memory for reads. Reads of a frozen one fail
+   * at once, or their timeouts would hold it all.
+   */
   private async request<T>(tier: string, send: (client: TierClient) => Promise<T>): Promise<T> {
     const client = await this.registry.clientOf(tier);
     if (this.frozen.has(tier)) throw new RemoteError("Timeout", "it has not responded recently");
@@ -234,8 +241,9 @@ export class Tiers implements TierAccess {
   }
 
   /**
-   * The sweep runs on one node, and finds the records of restores that others are downloading. The claim only announces
-   * the download: it is not waited for, because a second download is wasteful but safe.
+   * Runs a restore's download, unless another node has claimed it. The sweep runs on one node, and finds the records of
+   * restores that others are downloading. The claim only announces the download: it is not waited for, because a second
+   * download is wasteful but safe.
    */
   private async unlessRunningElsewhere(path: string, download: () => Promise<void>): Promise<void> {
     if (this.cluster === undefined || this.cluster.peers.others.length === 0) return await download();

@@ -39,7 +39,7 @@ export class TransitionFailures {
     REPORT.handle(peers, ({ bucket }) => this.own(bucket).slice(0, BUCKETS_MAX));
   }
 
-  /** `ageMs`: for how long the version has been due. */
+  /** Records a failed transition. `ageMs` is how long the version has been due. */
   failed({ bucket, key }: KeyName, ageMs: number, message: string): void {
     const nowMs = this.clock.elapsedMs();
     const failing = this.buckets.get(bucket) ?? { keys: new Map<number, FailedKey>(), failure: "" };
@@ -53,7 +53,7 @@ export class TransitionFailures {
     if (youngest !== undefined && failing.keys.size > KEYS_MAX) failing.keys.delete(youngest[0]);
   }
 
-  /** The key has moved, or is not due any more. */
+  /** Forgets the failure of a key that has moved, or is not due any more. */
   settled({ bucket, key }: KeyName): void {
     const keys = this.buckets.get(bucket)?.keys;
     keys?.delete(Bun.hash.crc32(key));
@@ -65,7 +65,7 @@ export class TransitionFailures {
     for (const name of this.buckets.keys()) if (!names.has(name)) this.buckets.delete(name);
   }
 
-  /** By bucket, for one bucket or for all. Those without failures are absent. */
+  /** Returns the failing transitions of all nodes, for one bucket or for all. Buckets without failures are absent. */
   async ofAllNodes(bucket: string | null): Promise<ReadonlyMap<string, FailingTransitions>> {
     const others = await REPORT.broadcast(this.peers.others, { bucket }, this.clock);
 

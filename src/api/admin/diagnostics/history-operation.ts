@@ -6,7 +6,10 @@ import { AdminError } from "../errors.ts";
 
 const EVENTS_MAX = 1_000;
 
-/** Parameters: `seconds` (how far back, by default an hour) and `node` (by default all). */
+/**
+ * Responds with the history of the metrics. Parameters: `seconds` (how far back, by default an hour) and `node` (by
+ * default all).
+ */
 export async function metricHistory(call: AdminCall): Promise<AdminReply<"GET sherd/history">> {
   if (!call.may("Prometheus")) call.requireNow("ServerInfo");
 
@@ -14,7 +17,10 @@ export async function metricHistory(call: AdminCall): Promise<AdminReply<"GET sh
   return jsonReply(await history.metrics.query(spanOf(call, SPAN_MS_MAX), server.endpoint, call.optional("node")));
 }
 
-/** Parameters: as for `metricHistory`, and `bucket`, whose series are returned. */
+/**
+ * Responds with the history of the traffic by bucket. Parameters: as for `metricHistory`, and `bucket`, whose series
+ * are returned.
+ */
 export async function bucketTraffic(call: AdminCall): Promise<AdminReply<"GET sherd/bucket-traffic">> {
   // Like the Prometheus endpoint, it shows the names of all buckets.
   if (!call.may("Prometheus")) call.requireNow("DataUsageInfo");
@@ -26,7 +32,10 @@ export async function bucketTraffic(call: AdminCall): Promise<AdminReply<"GET sh
   return jsonReply(await history.activity.traffic.query(spanMs, server.endpoint, node, bucket));
 }
 
-/** Parameters: `before` (milliseconds since 1970, by default no bound) and `limit` (by default 100). */
+/**
+ * Responds with a page of the store's recent events. Parameters: `before` (milliseconds since 1970, by default no
+ * bound) and `limit` (by default 100).
+ */
 export async function storeEvents(call: AdminCall): Promise<AdminReply<"GET sherd/events">> {
   const beforeMs = Number(call.optional("before") || Number.MAX_SAFE_INTEGER);
   const limit = Number(call.optional("limit") || 100);

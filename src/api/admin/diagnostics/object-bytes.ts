@@ -18,7 +18,9 @@ export class ObjectBytes {
     this.result = new SharedResult(() => clock.elapsedMs());
   }
 
-  /** Null: too few drives are online, or have a complete key index. */
+  /**
+   * Returns the cached size of all objects in bytes, or null if too few drives are online with a complete key index.
+   */
   get(): Promise<number | null> {
     return this.result.get(KEPT_MS_PER_BUCKET * this.bucketCount, () => this.count());
   }

@@ -138,7 +138,10 @@ function netOf(interfaces: readonly NonNullable<NodeSample["net"]>[]): object {
   return { interfaceName: name, netstats: { name, ...added(interfaces.map(({ counters }) => counters)) } };
 }
 
-/** Each set is scanned on its own schedule. The store's cycle is that of the set that lags most. */
+/**
+ * Combines the nodes' scanner samples in MinIO's form. Each set is scanned on its own schedule. The store's cycle is
+ * that of the set that lags most.
+ */
 function scannerOf(nodes: readonly NonNullable<NodeSample["scanner"]>[]): object {
   const sets = nodes.flatMap((node) => node.sets);
   const active = sets.flatMap(({ position }) => position ?? []);

@@ -159,7 +159,10 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
   return { ...evaluateStatus(facts), ...facts };
 }
 
-/** Measuring finds the drives that have just gone, so the nodes are asked for the causes after it. */
+/**
+ * Measures the free space, and then collects the nodes' samples. Measuring finds the drives that have just gone, so the
+ * nodes are asked for the causes after it.
+ */
 async function measureDrives({ pools, samples, endpoint }: StatusSources) {
   const space = await StoreSpace.measure(pools);
   return { space, sampled: await samples.collect(endpoint, ["faults", "stuckQueues", "stuckLoops", "findings"]) };
@@ -204,7 +207,7 @@ function troubledDrives(
   });
 }
 
-/** `rows`: the troubled slots of each set. */
+/** Returns a row for each troubled physical drive, with its worst state. `rows` has the troubled slots of each set. */
 function onePerDrive(drives: readonly PhysicalDrive[], rows: ReadonlyMap<ErasureSet, readonly DriveRow[]>): DriveRow[] {
   return drives.flatMap((drive): DriveRow[] => {
     const { endpoint, path, slots } = drive;
@@ -291,7 +294,7 @@ function loopRows(sampled: ReadonlyMap<string, NodeSample | null>): StatusFacts[
   return [...rows.values()];
 }
 
-/** Several nodes and processes may report the same. */
+/** Returns the findings of all nodes and processes, without duplicates. */
 function findingsOf(sampled: ReadonlyMap<string, NodeSample | null>): StatusFacts["findings"] {
   const all = [...sampled.values()].flatMap((sample) => sample?.findings ?? []);
   return [...new Map(all.map((finding) => [finding.text, finding])).values()];

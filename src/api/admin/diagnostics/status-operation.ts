@@ -12,7 +12,10 @@ export async function statusSummary(call: AdminCall): Promise<AdminReply<"GET sh
   return jsonReply(seesAll ? await shownSummary(call, summary) : { state: summary.state });
 }
 
-/** The last error of a queue or a loop may name a key of any bucket, and `problems` quotes it. */
+/**
+ * Hides the errors in a summary unless the caller may list all buckets. The last error of a queue or a loop may name a
+ * key of any bucket, and `problems` quotes it.
+ */
 async function shownSummary(call: AdminCall, summary: StatusSummary): Promise<StatusSummary> {
   const { stuckQueues, stuckLoops } = summary;
   const hasErrors = [...stuckQueues, ...stuckLoops].some(({ failure }) => failure !== null);

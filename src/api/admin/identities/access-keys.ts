@@ -39,7 +39,10 @@ const CLAIMS_OF_ONE_KEY = ["exp", "accessKey", "sessionPolicy", "parent", "sa-po
 /** A user of an identity provider, with what its keys must record. */
 export type ProviderUser = Required<Holder>;
 
-/** `findUser` looks up a target other than the caller at a provider. Without it, the target is a built-in user. */
+/**
+ * Creates a service account for the caller or a target user. `findUser` looks up a target other than the caller at a
+ * provider. Without it, the target is a built-in user.
+ */
 export async function createServiceAccount(
   call: AdminCall,
   findUser?: (target: string) => Promise<ProviderUser>,

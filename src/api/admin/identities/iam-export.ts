@@ -377,7 +377,7 @@ function isEnabledIn(entry: JsonObject): boolean {
   return isEnabledFrom(textField(entry, "status") || "enabled");
 }
 
-/** The claims of an exported key repeat its policy. */
+/** Returns the inline policy that the claims of an exported key repeat, or null if the key inherits its policy. */
 function claimedPolicy(claims: JsonObject): JsonObject | null {
   return claims["sa-policy"] === "inherited-policy" ? null : inlineDocument(claims);
 }

@@ -49,7 +49,10 @@ export async function storePolicy(call: AdminCall, name: string, document: JsonO
   await changeHistory(call, (documents) => addRevision(documents, name, revision));
 }
 
-/** The policy has been changed already, so a failure here must not be reported as a failure of that change. */
+/**
+ * Updates a policy's history, and only logs a failure. The policy has been changed already, so a failure here must not
+ * be reported as a failure of that change.
+ */
 async function changeHistory(
   { context }: AdminCall,
   work: (documents: ConfigDocuments) => Promise<void>,
@@ -100,7 +103,10 @@ interface NamedHolder {
   readonly name: string;
 }
 
-/** If LDAP is configured, an unknown user is taken for one of LDAP, and so is an unknown group with a DN. */
+/**
+ * Returns whether a user or group belongs to the LDAP server. If LDAP is configured, an unknown user is taken for one
+ * of LDAP, and so is an unknown group with a DN.
+ */
 function isOfLdap({ context }: AdminCall, { kind, name }: NamedHolder): boolean {
   if (context.providers.ldap === null) return false;
 
@@ -125,7 +131,7 @@ export async function setUserOrGroupPolicy(call: AdminCall): Promise<AdminReply>
   return emptyReply();
 }
 
-/** The two actions are synonyms: either can allow, and either can deny. */
+/** Checks that the caller may attach policies. The two actions are synonyms: either can allow, and either can deny. */
 function requireRightToAttach(call: AdminCall): void {
   if (!call.may("UpdatePolicyAssociation")) call.requireNow("AttachUserOrGroupPolicy");
   requireAttachingNotDenied(call);
@@ -135,7 +141,10 @@ export function requireAttachingNotDenied(call: AdminCall): void {
   for (const action of ["UpdatePolicyAssociation", "AttachUserOrGroupPolicy"]) call.requireNotDenied(action);
 }
 
-/** `whose` selects users and groups of the deployment, or those of the LDAP server. */
+/**
+ * Returns the handler that attaches or detaches policies. `whose` selects users and groups of the deployment, or those
+ * of the LDAP server.
+ */
 export function changePolicies(
   how: "attach" | "detach",
   whose: "builtin" | "ldap",

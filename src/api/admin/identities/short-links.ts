@@ -24,8 +24,9 @@ const KEY_BYTES_MAX = 1024;
 const DESCRIPTION_MAX = 256;
 
 /**
- * Takes `{bucket, key, expiration}`. A key that is empty or ends with "/" is a folder. Responds with the encrypted
- * `{path, accessKey}`. The link gives nothing that the caller lacks: each visit is authorized as the caller's.
+ * Creates a short link. Takes `{bucket, key, expiration}`. A key that is empty or ends with "/" is a folder. Responds
+ * with the encrypted `{path, accessKey}`. The link gives nothing that the caller lacks: each visit is authorized as the
+ * caller's.
  */
 export async function createShortLink(call: AdminCall): Promise<AdminReply<"POST sherd/links">> {
   const body = await call.json();

@@ -49,8 +49,8 @@ const HANDLERS: Handlers = {
 };
 
 /**
- * Only root and the account of a peer may call. A policy is not enough: the responses contain root's access keys, and a
- * list of sites gives its members all data.
+ * Serves a call of another site, and encrypts the response. Only root and the account of a peer may call. A policy is
+ * not enough: the responses contain root's access keys, and a list of sites gives its members all data.
  */
 export async function servePeer(call: AdminCall): Promise<AdminReply> {
   const [name = ""] = call.names;

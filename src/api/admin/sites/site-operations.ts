@@ -190,7 +190,7 @@ function refused(message: string): AdminError {
   return new AdminError("XMinioSiteReplicationInvalidRequest", message);
 }
 
-/** The error does not quote the body, which may have secrets. */
+/** Parses and validates a JSON body. The error does not quote the body, which may have secrets. */
 function parsed<T>(schema: z.ZodType<T>, body: Uint8Array): T {
   try {
     return validated(schema, JSON.parse(Buffer.from(body).toString()));

@@ -126,7 +126,10 @@ function rowOf(kind: Kind, { main, mapping }: Entity, site: number): object {
   return bucketRow(main, site);
 }
 
-/** Unconfirmed objects, and settings without a column of their own, are shown in the replication column. */
+/**
+ * Returns the status of a bucket on one site. Unconfirmed objects, and settings without a column of their own, are
+ * shown in the replication column.
+ */
 function bucketRow({ hashes: scoped, isBehind }: SubjectStatus, site: number): object {
   const hashes = scoped.map(unscoped);
   const differs = (field: string): boolean => hashes.some((one) => one.get(field) !== hashes[0]?.get(field));
@@ -159,7 +162,7 @@ function summaryOf(entities: Record<Kind, Map<string, Entity>>, site: number): R
   return Object.fromEntries(counts);
 }
 
-/** None unless the group replicates them. */
+/** Returns the expiry rules of all buckets. There are none unless the group replicates expiry rules. */
 function expiryRulesOf(buckets: ReadonlyMap<string, Entity>): ExpiryRule[] {
   return [...buckets].flatMap(([bucket, { main }]) => {
     const sites = main?.hashes.map(unscoped) ?? [];
@@ -183,7 +186,10 @@ function expirySummaryOf(rules: readonly ExpiryRule[], site: number) {
   };
 }
 
-/** Rules of different buckets can have the same id, so the bucket is named too, unless the id was asked for. */
+/**
+ * Returns the status, by site, of the expiry rules that differ or were requested. Rules of different buckets can have
+ * the same id, so the bucket is named too, unless the id was asked for.
+ */
 function expiryStatsOf(call: AdminCall, rules: readonly ExpiryRule[], ids: readonly string[]) {
   const requested = call.optional("entity") === "ilm-expiry-rule" ? call.optional("entityvalue") : null;
   const stats = new Map<string, Record<string, Record<string, unknown>>>();

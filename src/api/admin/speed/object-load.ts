@@ -17,7 +17,10 @@ type ObjectSpec = Extract<SpeedSpec, { kind: "object" }>;
 /** Runs a worker's nth operation. Resolves with the monotonic time of the first byte read, if any. */
 type Operation = (worker: number, n: number) => Promise<number | undefined>;
 
-/** `node` keeps the keys of the nodes apart. Each worker overwrites its keys once it has written `keysEach`. */
+/**
+ * Runs this node's part of the object speed test. `node` keeps the keys of the nodes apart. Each worker overwrites its
+ * keys once it has written `keysEach`.
+ */
 export async function measureObjects(
   ctx: ObjectContext,
   spec: ObjectSpec,

@@ -65,7 +65,7 @@ export function netSpeed(call: AdminCall): Promise<AdminReply<"POST speedtest/ne
   return Promise.resolve(streamReply(withKeepAlive(call, lines)));
 }
 
-/** Runs in a new bucket, which is deleted afterwards. The concurrency is not tuned. */
+/** Runs the object speed test in a new bucket, which is deleted afterwards. The concurrency is not tuned. */
 export async function objectSpeed(call: AdminCall): Promise<AdminReply<"POST speedtest/object">> {
   const { pools, peers, objects, rng } = call.node;
   const { server } = call.context;
@@ -137,7 +137,10 @@ async function run(call: AdminCall, spec: SpeedSpec): Promise<NodeResult[]> {
   return [...results].map(([name, result]) => ({ endpoint: `${server.scheme}://${name}`, ...result }));
 }
 
-/** Sizes have no fallback, so that a call without parameters cannot start a heavy load. */
+/**
+ * Parses an integer parameter within a range. Sizes have no fallback, so that a call without parameters cannot start a
+ * heavy load.
+ */
 function numberOf(call: AdminCall, name: string, range: { fallback?: number; min: number; max: number }): number {
   const { fallback = Number.NaN, min, max } = range;
   const value = Number(call.optional(name) || "0") || fallback;
@@ -168,7 +171,10 @@ function statsOf(nodes: readonly NodeResult[], phase: "put" | "get", sizeBytes: 
   };
 }
 
-/** In nanoseconds. `l5p` and `s5p` are the means of the longest and the shortest 5 %. */
+/**
+ * Returns the statistics of some durations, in nanoseconds. `l5p` and `s5p` are the means of the longest and the
+ * shortest 5 %.
+ */
 function timingsOf(samplesMs: readonly number[]) {
   const sorted = Float64Array.from(samplesMs).sort();
   const at = (share: number): number => sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? 0;

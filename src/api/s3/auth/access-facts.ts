@@ -138,7 +138,10 @@ export class AccessFacts {
     return policies;
   }
 
-  /** Returns null if there is no such version or if it is a delete marker. `versionId` is as the client wrote it. */
+  /**
+   * Reads a version for an access decision. Returns null if there is no such version or if it is a delete marker.
+   * `versionId` is as the client wrote it.
+   */
   async version(at: {
     readonly bucket: string;
     readonly key: string;

@@ -110,8 +110,9 @@ export class Access {
   }
 
   /**
-   * Throws AccessDenied, or NoSuchBucket to an anonymous caller if the bucket does not exist. Returns the verdicts that
-   * count only for the version that they saw. They belong into the request's permit.
+   * Checks that the caller has every wanted access. Otherwise throws AccessDenied, or NoSuchBucket to an anonymous
+   * caller if the bucket does not exist. Returns the verdicts that count only for the version that they saw. They
+   * belong into the request's permit.
    */
   async require(...all: readonly WantedAccess[]): Promise<readonly VersionCheck[]> {
     const checks: VersionCheck[] = [];
@@ -130,7 +131,10 @@ export class Access {
     return canonicalId === ROOT_ACCOUNT_ID && this.facts.isSiteKey(accessKey);
   }
 
-  /** The key may be overwritten afterwards. To use its version, ask `require` or `mayUse`. */
+  /**
+   * Returns whether the caller has the access now. Throws like `verdict`. The key may be overwritten afterwards. To use
+   * its version, ask `require` or `mayUse`.
+   */
   async may(wanted: WantedAccess): Promise<boolean> {
     return (await this.verdict(wanted)) === "allow";
   }
@@ -152,7 +156,7 @@ export class Access {
 
   /**
    * Looks up the bucket and, if policies or ACLs need it, the version. Then it decides. An Allow that depends on the
-   * version is added to `checks`.
+   * version is added to `checks`. Throws NoSuchBucket to an anonymous caller if the bucket does not exist.
    */
   async verdict(wanted: WantedAccess, checks?: VersionCheck[]): Promise<PolicyVerdict> {
     const { principal } = this;
@@ -185,7 +189,10 @@ export class Access {
     return this.inTurn(() => this.decide(wanted, bucket, version));
   }
 
-  /** The check cannot wait for a turn, so it evaluates the policies again only if they would see a difference. */
+  /**
+   * Returns a check that repeats a decision on the version that is finally used. The check cannot wait for a turn, so
+   * it evaluates the policies again only if they would see a difference.
+   */
   private checkOf(wanted: WantedAccess, bucket: Bucket, allowed: VersionAccess | null): VersionCheck {
     const seen = tagsAndAclOf(allowed);
     return versionCheck(
@@ -222,8 +229,8 @@ export class Access {
   }
 
   /**
-   * On MinIO an Allow of GetObjectVersion also covers the latest version. The action must be
-   * spelled out, or `NotAction: s3:GetObject` would allow what it leaves out.
+   * Returns whether s3:GetObjectVersion allows the read. On MinIO an Allow of GetObjectVersion also covers the latest
+   * version. The action must be spelled out, or `NotAction: s3:GetObject` would allow what it leaves out.
    */
   private readsByVersionAction(wanted: WantedAccess, subject: Subject): boolean {
     return this.verdictOn("s3:GetObjectVersion", { ...wanted, needsName: true }, subject) === "allow";

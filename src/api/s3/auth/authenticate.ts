@@ -92,7 +92,10 @@ export interface Identity {
 
 type Query = readonly (readonly [string, string])[];
 
-/** Authenticates a request. `hostBucket` is the bucket of a virtual-host request, otherwise "". */
+/**
+ * Authenticates a request. `hostBucket` is the bucket of a virtual-host request, otherwise "". Throws a WireError if
+ * the credentials are malformed, unknown or expired, or if the signature does not match.
+ */
 export function authenticate(request: HttpRequest, query: Query, options: AuthOptions, hostBucket = ""): Identity {
   const authorization = request.headers.get("authorization");
   const isPresignedV4 = query.length > 0 && query.some(([k]) => k === "X-Amz-Credential" || k === "X-Amz-Signature");
@@ -243,8 +246,8 @@ function payloadMode(hash: string, signer: ChunkSigner | null): PayloadMode {
 }
 
 /**
- * Throws if the header is neither a hash nor a payload mode. Runs before the signature is verified, because the client
- * needs this error rather than a mismatch.
+ * Checks that `x-amz-content-sha256` is a hash or a payload mode, and throws a WireError otherwise. Runs before the
+ * signature is verified, because the client needs this error rather than a mismatch.
  */
 function requirePayloadHash(hash: string): void {
   if (hash.length !== EMPTY_SHA256.length && !PAYLOAD_MODES.has(hash)) throw noPayloadHash(hash);
@@ -387,8 +390,8 @@ function authenticateV2(request: HttpRequest, query: Query, options: AuthOptions
 }
 
 /**
- * Throws if a header that can change the request is not covered. Signature Version 2 covers only `x-amz-*`, so that
- * anyone who sees the request could add others.
+ * Checks that the signature covers every header that can change the request. Throws AccessDenied otherwise. Signature
+ * Version 2 covers only `x-amz-*`, so that anyone who sees the request could add others.
  */
 function requireCoveredV2(request: HttpRequest): void {
   for (const name of request.headers.keys()) {
@@ -436,7 +439,8 @@ const SIGNATURE_FIELDS = ["awsaccesskeyid", "signature", "x-amz-signature", "x-a
 
 /**
  * Authenticates a POST upload by the signature of its policy. It does not check whether the policy allows the form
- * (post-policy.ts).
+ * (post-policy.ts). Throws a WireError if a field of the signature is missing or invalid, or if the signature does not
+ * match.
  */
 export function authenticateForm(fields: Fields, options: AuthOptions): Identity {
   const policy = fields.get("policy");
@@ -578,7 +582,10 @@ function mustBeSigned(name: string): boolean {
   return name.startsWith("x-amz-") || name.startsWith("x-minio-") || name.startsWith("x-sherd-");
 }
 
-/** Throws unless the signature covers `host` and every header that can change what the request does. */
+/**
+ * Checks that the signature covers `host` and every header that can change what the request does. Throws AccessDenied
+ * otherwise.
+ */
 function requireSigned(request: HttpRequest, signedHeaders: readonly string[]): void {
   let missing = signedHeaders.includes("host") ? "" : "host";
   for (const name of request.headers.keys()) {
@@ -604,8 +611,11 @@ function valueIn(query: Query, name: string): string | undefined {
   return query.find(([k]) => k === name)?.[1];
 }
 
-/** Throws unless a temporary key comes with its session token and any other key without one. */
-function requireSessionToken({ sessionToken }: FoundIdentity, given: string | undefined): void {
+/**
+ * Checks that a temporary key comes with its session token, and any other key without a token. Throws InvalidTokenId
+ * otherwise.
+ */
+export function requireSessionToken({ sessionToken }: FoundIdentity, given: string | undefined): void {
   if (sessionToken === null && given === undefined) return;
 
   const wanted = Buffer.from(sessionToken ?? "");

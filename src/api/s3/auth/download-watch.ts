@@ -16,9 +16,9 @@ export interface Judged {
 }
 
 export interface DownloadDeps {
-  /** Null if the key has expired, which a download outlasts. */
+  /** Returns the caller and the bucket as they are now, or null if the key has expired, which a download outlasts. */
   present(): Promise<Judged | null>;
-  /** Throws AccessDenied unless the download is allowed. */
+  /** Checks that the download is allowed. Throws AccessDenied otherwise. */
   authorize(judged: Judged): Promise<void>;
 }
 
@@ -31,7 +31,10 @@ export class DownloadWatch {
     private judged: Judged,
   ) {}
 
-  /** Call it regularly. `isDenied` has the result a moment later. */
+  /**
+   * Starts to authorize the download again if the caller or the bucket has changed. Call it regularly. `isDenied` has
+   * the result a moment later.
+   */
   look(): void {
     if (!this.isLooking) this.judgeIfChanged().catch(crash);
   }
@@ -55,7 +58,10 @@ export class DownloadWatch {
   }
 }
 
-/** The cache reads a bucket again every few seconds, which is no change. */
+/**
+ * Returns whether the caller and the bucket's settings are unchanged. The cache reads a bucket again every few seconds,
+ * which is no change.
+ */
 function isSame(a: Judged, b: Judged): boolean {
   if (a.principal !== b.principal) return false;
   return a.bucket === b.bucket || Bun.deepEquals(a.bucket?.metadata, b.bucket?.metadata);

@@ -11,7 +11,7 @@ export interface OpenedAccess {
   readonly rightsOf: (principal: Principal, origin: RequestOrigin) => UserRights;
 }
 
-/** `isPeerKey`: whether another site signs its requests with this access key. */
+/** Builds the node's access control. `isPeerKey` tells whether another site signs its requests with an access key. */
 export function openAccess(
   { objects, log }: Node,
   identities: Identities,

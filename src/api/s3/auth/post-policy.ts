@@ -37,7 +37,10 @@ export interface PostPolicy {
   readonly size: SizeRange | null;
 }
 
-/** Parses the form's `policy` field, which is JSON in base64. */
+/**
+ * Parses the form's `policy` field, which is JSON in base64. Throws InvalidPolicyDocument if the policy is malformed or
+ * too long.
+ */
 export function parsePostPolicy(text: string): PostPolicy {
   if (text.length > POLICY_BYTES_MAX) throw invalid("The policy is too long.");
 
@@ -124,8 +127,8 @@ function equalities(condition: unknown): Condition[] {
 }
 
 /**
- * Throws AccessDenied unless the policy allows these fields. They must include the bucket, and the key as it will be
- * stored.
+ * Checks a form's fields against its policy. The fields must include the bucket, and the key as it will be stored.
+ * Throws AccessDenied if the policy has expired or does not allow the fields.
  */
 export function requireAllowed(policy: PostPolicy, fields: ReadonlyMap<string, string>, nowMs: number): void {
   const deny = (why: string): WireError => new WireError("AccessDenied", `Invalid according to Policy: ${why}`);
@@ -145,7 +148,7 @@ export function requireAllowed(policy: PostPolicy, fields: ReadonlyMap<string, s
   }
 }
 
-/** For Content-Type, each item of a comma-separated list must have the prefix. */
+/** Evaluates a `starts-with` condition. For Content-Type, each item of a comma-separated list must have the prefix. */
 function startsWith(field: string, given: string, prefix: string): boolean {
   if (field !== "content-type") return given.startsWith(prefix);
   return given.split(",").every((one) => one.trimStart().startsWith(prefix));

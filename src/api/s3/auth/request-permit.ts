@@ -38,7 +38,7 @@ export class RequestPermit implements Permit {
   /** Null if it is not known which state of the bucket the checks saw. */
   private bucket: Bucket | null;
 
-  /** `principal` is the caller that the first checks see. */
+  /** Creates the permit of a request. `principal` is the caller that the first checks see. */
   constructor(
     private readonly deps: PermitDeps,
     private principal: Principal,
@@ -81,7 +81,10 @@ export class RequestPermit implements Permit {
     return deps.presentPrincipal() === this.principal && bucket !== null && deps.buckets.known(deps.bucket) === bucket;
   }
 
-  /** `stored` is the bucket as a change of its settings has just read it, which may be newer than the cached one. */
+  /**
+   * Repeats the checks with the current caller and bucket, and throws the error of a check that fails. `stored` is the
+   * bucket as a change of its settings has just read it, which may be newer than the cached one.
+   */
   async renew(stored: Bucket | null = null): Promise<void> {
     const { deps } = this;
     const bucket = stored ?? (isBucketName(deps.bucket) ? await deps.buckets.get(deps.bucket) : null);

@@ -8,7 +8,10 @@ import { canonicalPath, sameSignature } from "./sigv4.ts";
 
 const SIGNATURE_PARAMETER = "X-Amz-Signature=";
 
-/** `rawQuery` is the query as it was sent. `at.signature` is the client's. */
+/**
+ * Returns whether the signature matches one of the nonstandard canonical requests that known clients sign. `rawQuery`
+ * is the query as it was sent. `at.signature` is the client's.
+ */
 export function isSignedOtherwise(
   parts: SignedParts,
   rawQuery: string,

@@ -38,7 +38,10 @@ export interface SignedCall {
   discardBody(isWanted: () => boolean): Promise<void>;
 }
 
-/** Authenticates a request. Anonymous requests and presigned URLs are refused. */
+/**
+ * Authenticates a request. Throws like `authenticate`, AccessDenied for anonymous requests and presigned URLs, and
+ * XAmzContentSHA256Mismatch if the signature does not cover the body.
+ */
 export function signedCall(request: HttpRequest, options: AuthOptions): SignedCall {
   requireShortHeaders(request.headers);
 

@@ -104,7 +104,10 @@ export interface ClaimV2 {
   readonly expires: string | null;
 }
 
-/** Returns null if the request lacks the access key, the signature or, in a presigned URL, the time when it expires. */
+/**
+ * Extracts the credentials of a request with Signature Version 2. Returns null if the request lacks the access key, the
+ * signature or, in a presigned URL, the time when it expires.
+ */
 export function claimV2(authorization: string | undefined, query: Query): ClaimV2 | null {
   const header = /^AWS ([^:\s]{1,128}):(\S{1,128})$/.exec(authorization ?? "");
   if (header !== null) return { accessKey: header[1] as string, signature: header[2] as string, expires: null };

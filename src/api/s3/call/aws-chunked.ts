@@ -159,7 +159,10 @@ export class ChunkedReader implements ByteSource {
     await this.requireEnd();
   }
 
-  /** Throws if anything follows the last chunk, except for a few line ends: minio-go sends one too many. */
+  /**
+   * Reads the rest of the body. Throws ExcessData if anything follows the last chunk, except for a few line ends:
+   * minio-go sends one too many.
+   */
   private async requireEnd(): Promise<void> {
     let bytes = 0;
     let rest = this.pending ?? (await this.options.source.next());

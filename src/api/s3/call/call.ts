@@ -31,7 +31,7 @@ export interface Call extends Caller {
   readonly access: Access;
   /** Runs a permission check now, and again at commit time. It replaces an earlier check with the same name. */
   require(check: Check, name?: string): Promise<void>;
-  /** For one of several keys of a request: runs the check, and returns a caller whose change depends on it alone. */
+  /** Runs the check for one of a request's keys, and returns a caller whose change depends on that check alone. */
   callerFor(check: Check): Promise<Caller>;
   /** In a response of many objects: the permission for the one that is being sent. The response ends if it is lost. */
   sending: WantedAccess | null;

@@ -27,7 +27,10 @@ export class ChunkVerifier {
   private lastBatch = 0;
   private previous: string;
 
-  /** Without `batches`, the JavaScript thread hashes the chunks. */
+  /**
+   * Creates a verifier for the chunk signatures of one body. Without `batches`, the JavaScript thread hashes the
+   * chunks.
+   */
   constructor(
     private readonly signer: ChunkSigner,
     private readonly codec: Codec,
@@ -60,7 +63,10 @@ export class ChunkVerifier {
     assert(this.unverified.length === 0, "every chunk that has ended is verified");
   }
 
-  /** A chunk with a wrong signature stays in the queue, so every later call throws too. */
+  /**
+   * Verifies the chunks whose hashes are ready. A chunk with a wrong signature stays in the queue, so every later call
+   * throws too.
+   */
   private verifyHashed(): void {
     const { unverified, batches } = this;
 

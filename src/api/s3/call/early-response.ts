@@ -22,7 +22,10 @@ export class EarlyResponse {
   private writing: Promise<void> = Promise.resolve();
   private isStopped = false;
 
-  /** `headers` are the response headers known before the work starts. The others are lost if it takes long. */
+  /**
+   * Starts the timer after which the response begins early. `headers` are the response headers known before the work
+   * starts. The others are lost if it takes long.
+   */
   constructor(
     private readonly response: HttpResponder,
     private readonly clock: Pick<Clock, "after">,
@@ -66,7 +69,10 @@ export class EarlyResponse {
     });
   }
 
-  /** Never fails. The operation learns of a disconnect from its signal. */
+  /**
+   * Sends text, after the response's head if necessary, and never fails. The operation learns of a disconnect from its
+   * signal.
+   */
   private write(text: string): Promise<void> {
     this.sink ??= this.response.start(200, [...HEADERS, ...this.headers], null);
     return this.sink.write(Buffer.from(text)).catch(() => this.response.destroy());

@@ -25,7 +25,10 @@ function customerHeaders(prefix: string) {
   } as const;
 }
 
-/** Returns the encryption that a new object asks for. undefined means the bucket's default. */
+/**
+ * Returns the encryption that a new object asks for. undefined means the bucket's default. Throws a WireError if the
+ * encryption headers are invalid or contradict each other.
+ */
 export function encryptionFrom(call: Call): Encryption | undefined {
   const key = customerKeyFrom(call);
   const algorithm = call.parameter(PREFIX);

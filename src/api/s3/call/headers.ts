@@ -51,7 +51,7 @@ const SHOWN: ReadonlyMap<string, string> = new Map([
   ["expires", "Expires"],
 ]);
 
-/** Throws for headers that would have no effect although the client relies on them. */
+/** Refuses, with a WireError, headers that would have no effect although the client relies on them. */
 export function refuseUnsupported(call: Call, mayAppend = false): void {
   for (const name of call.request.headers.keys()) {
     if (name.startsWith("x-minio-internal-")) throw invalidArgument("A header is reserved for internal use.", name);
@@ -61,7 +61,10 @@ export function refuseUnsupported(call: Call, mayAppend = false): void {
   }
 }
 
-/** Returns everything that headers say about a new version. Only an append may have WRITE_OFFSET. */
+/**
+ * Returns everything that headers say about a new version. Only an append may have WRITE_OFFSET. Throws a WireError for
+ * an invalid or unsupported header.
+ */
 export function newMetadata(call: Call, mayAppend = false): NewMetadata {
   refuseUnsupported(call, mayAppend);
   refuseChosenVersion(call);
@@ -76,6 +79,7 @@ export function newMetadata(call: Call, mayAppend = false): NewMetadata {
 
 /**
  * Returns headers of the content, user metadata and the redirect location, with the names under which they are stored.
+ * Throws a WireError if the metadata is too large, or if a name or the redirect location is invalid.
  */
 export function metadataFrom(call: Call): Map<string, string> {
   const metadata = new Map<string, string>();
@@ -124,7 +128,7 @@ function addUserMetadata(metadata: Map<string, string>, name: string, value: str
 
 /**
  * Returns `x-amz-website-redirect-location`: the URL or path to which the bucket's website redirects visitors of this
- * object.
+ * object. Throws InvalidRedirectLocation for any other value.
  */
 export function redirectLocationFrom(call: Call): string | null {
   const value = call.parameter("x-amz-website-redirect-location");
@@ -138,7 +142,10 @@ export function redirectLocationFrom(call: Call): string | null {
   return value;
 }
 
-/** Returns the metadata that an archive gives to a member. Only user metadata and headers of the content are kept. */
+/**
+ * Returns the metadata that an archive gives to a member. Only user metadata and headers of the content are kept.
+ * Throws InvalidArgument for control characters, and MetadataTooLarge above the size limit.
+ */
 export function memberMetadata(fields: ReadonlyMap<string, string>): Map<string, string> {
   const metadata = new Map<string, string>();
   let bytes = 0;
@@ -187,6 +194,7 @@ function canonicalHeader(name: string): string {
   return name.replace(/(^|-)([a-z])/g, (_, dash: string, letter: string) => dash + letter.toUpperCase());
 }
 
+/** Returns the requested storage class, or null if there is none. Throws InvalidStorageClass for an unknown class. */
 export function storageClassFrom(call: Call): string | null {
   const value = call.parameter("x-amz-storage-class");
   if (value === undefined || value === "") return null;
@@ -196,7 +204,10 @@ export function storageClassFrom(call: Call): string | null {
   return value;
 }
 
-/** Parses and checks `x-amz-tagging`. Returns the tags in the encoding in which they are stored. */
+/**
+ * Parses and checks `x-amz-tagging`. Returns the tags in the encoding in which they are stored. Throws like
+ * `checkTags`.
+ */
 export function taggingFrom(value: string | undefined): string {
   if (value === undefined || value === "") return "";
   const tags = tagsOfHeader(value);
@@ -204,7 +215,10 @@ export function taggingFrom(value: string | undefined): string {
   return encodeTags(tags);
 }
 
-/** Throws if there are more than `max` tags, or if a tag is invalid or repeated. As on MinIO, `aws:` is allowed. */
+/**
+ * Validates tags. Throws BadRequest if there are more than `max`, and InvalidTag if a tag is invalid or repeated. As on
+ * MinIO, `aws:` is allowed.
+ */
 export function checkTags(tags: readonly (readonly [string, string])[], max: number): void {
   if (tags.length > max) throw new WireError("BadRequest", `Object tags cannot be greater than ${max}`);
 
@@ -273,7 +287,10 @@ function dateOf(value: string | undefined): number | null {
   return Number.isNaN(ms) ? null : ms;
 }
 
-/** Returns null for a date in the future, which must be ignored (RFC 9110 §13.1.3). */
+/**
+ * Parses an HTTP date into ms since 1970. Returns null for a date in the future, which must be ignored (RFC 9110
+ * §13.1.3).
+ */
 function pastDateOf(call: Call, value: string | undefined): number | null {
   const ms = dateOf(value);
   return ms === null || ms > call.objects.clock.nowMs() ? null : ms;
@@ -408,6 +425,9 @@ export function shownValue(checksum: {
   return isOfParts ? `${checksum.value}-${checksum.parts}` : checksum.value;
 }
 
+/**
+ * Parses the name of a checksum algorithm, or returns null if there is none. Throws InvalidRequest if it is unknown.
+ */
 export function checksumNameFrom(value: string | undefined): ChecksumName | null {
   if (value === undefined || value === "") return null;
 
@@ -421,6 +441,7 @@ export function checksumNameFrom(value: string | undefined): ChecksumName | null
   return found.name;
 }
 
+/** Parses `x-amz-checksum-type`, or returns null if it is absent. Throws InvalidRequest for an unknown type. */
 export function checksumTypeFrom(value: string | undefined): ChecksumType | null {
   if (value === undefined || value === "") return null;
 
@@ -431,7 +452,10 @@ export function checksumTypeFrom(value: string | undefined): ChecksumType | null
   return upper;
 }
 
-/** Parses `?versionId`, which is "null" or a UUID. Returns undefined if it is absent or empty. */
+/**
+ * Parses `?versionId`, which is "null" or a UUID. Returns undefined if it is absent or empty. Throws InvalidArgument
+ * for any other value.
+ */
 export function versionIdFrom(value: string | undefined): string | undefined {
   if (value === undefined || value === "") return undefined;
   if (value === "null") return value;
@@ -444,7 +468,7 @@ export function versionIdFrom(value: string | undefined): string | undefined {
   return value.toLowerCase();
 }
 
-/** Parses `?partNumber`. */
+/** Parses `?partNumber`. Throws InvalidArgument unless it is an integer from 1 to PART_NUMBER_MAX. */
 export function partNumberFrom(value: string): number {
   if (!/^\d{1,9}$/.test(value) || Number(value) < 1 || Number(value) > PART_NUMBER_MAX) {
     throw invalidArgument(
@@ -474,6 +498,7 @@ export interface CopySourceName {
   readonly versionId?: string;
 }
 
+/** Parses `x-amz-copy-source`. Throws InvalidArgument unless the header names a bucket and a key. */
 export function copySourceOf(call: Call): CopySourceName {
   const source = copySourceFrom(call.parameter(COPY_SOURCE) ?? "");
   return { ...source, key: call.keyOf(source.key) };
@@ -524,7 +549,7 @@ export function integerFrom(
   return Math.min(number, bounds.max);
 }
 
-/** The key of a request, with the version that its query names. */
+/** Returns the key of a request, with the version that its query names. Throws InvalidArgument for a malformed id. */
 export function requestedVersion(call: Call): TaggingRequest {
   const versionId = versionIdFrom(call.query.get("versionId"));
   return { bucket: call.bucket, key: call.key, by: call, ...(versionId === undefined ? {} : { versionId }) };

@@ -7,7 +7,10 @@ import type { Call } from "./call.ts";
 
 const LOCK_HEADER = "x-amz-object-lock-";
 
-/** Returns the retention and legal hold that a new version asks for. */
+/**
+ * Returns the retention and legal hold that a new version asks for. Throws InvalidArgument if the headers are invalid
+ * or incomplete, or if the date is not in the future.
+ */
 export function lockFrom(call: Call): RequestedLock {
   const mode = call.parameter(`${LOCK_HEADER}mode`);
   const date = call.parameter(`${LOCK_HEADER}retain-until-date`);
@@ -55,7 +58,9 @@ export function retentionFrom(
   return { mode, until };
 }
 
-/** Throws if CompleteMultipartUpload has object lock headers. They belong to CreateMultipartUpload. */
+/**
+ * Refuses object lock headers in CompleteMultipartUpload, with InvalidRequest. They belong to CreateMultipartUpload.
+ */
 export function refuseLockHeaders(call: Call): void {
   for (const name of call.request.headers.keys()) {
     if (name.startsWith(LOCK_HEADER)) {

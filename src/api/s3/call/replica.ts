@@ -37,7 +37,10 @@ export function isReplicated(headers: ReadonlyMap<string, string>): boolean {
   return headers.get("x-amz-replication-status") === "REPLICA";
 }
 
-/** Throws if a request that is not replicated chooses the id of the new version. It could overwrite an old one. */
+/**
+ * Refuses, with InvalidArgument, a request that chooses the id of its new version without being replicated. Such a
+ * request could overwrite an old version.
+ */
 export function refuseChosenVersion(call: Call): void {
   const id = call.query.get("versionId");
   if (id !== undefined && id !== "") {
@@ -85,14 +88,20 @@ function sealHeaderOf(part: string): string {
   return `x-minio-replication-server-side-encryption-${part.toLowerCase()}`;
 }
 
-/** Returns the ETag that the version has at its source; "" if the sender names none. */
+/**
+ * Returns the ETag that the version has at its source; "" if the sender names none. Throws InvalidArgument for a
+ * malformed ETag.
+ */
 export function sourceEtagFrom(call: Call): string {
   const etag = (call.request.headers.get("x-minio-source-etag") ?? "").replaceAll('"', "");
   if (!/^[\x21-\x7e]{0,256}$/.test(etag)) throw invalidArgument("The ETag is not valid.", "x-minio-source-etag");
   return etag;
 }
 
-/** Returns the MetaSys entries of a version with SSE-C, which travels as ciphertext; null for any other version. */
+/**
+ * Returns the MetaSys entries of a version with SSE-C, which travels as ciphertext; null for any other version. Throws
+ * InvalidArgument if the sealed key is incomplete or malformed.
+ */
 export function sealFrom(call: Call, isUpload: boolean): Map<string, Uint8Array> | null {
   const { headers } = call.request;
   if (!hasSeal(call)) return null;

@@ -36,7 +36,10 @@ interface Declared {
   readonly value: string | null;
 }
 
-/** Returns the body for the object layer. `raw` replaces the request's own body. */
+/**
+ * Returns the body for the object layer. `raw` replaces the request's own body. Throws a WireError if the headers that
+ * describe the body are invalid.
+ */
 export function requestBody(
   call: Call,
   declared: Declared | null = declaredChecksum(call),
@@ -169,7 +172,8 @@ export function rawChecksum(
 
 /**
  * Returns the checksum that the client declares for the body, in a header or a trailer. Checksums in the query of a
- * presigned URL are ignored: SDKs sign before they have the body, and put the checksum of an empty one there.
+ * presigned URL are ignored: SDKs sign before they have the body, and put the checksum of an empty one there. Throws a
+ * WireError for an unknown algorithm, a malformed value, or more than one checksum.
  */
 export function declaredChecksum(call: Call): Declared | null {
   const { headers } = call.request;
@@ -198,7 +202,10 @@ export function moreThanOne(): WireError {
   );
 }
 
-/** Throws for checksums with an unknown algorithm. Otherwise clients would take the body for verified. */
+/**
+ * Refuses checksums with an unknown algorithm, by throwing a WireError. Otherwise clients would take the body for
+ * verified.
+ */
 function refuseUnknownChecksums(headers: ReadonlyMap<string, string>): void {
   for (const name of headers.keys()) refuseUnknownChecksum(name);
   for (const name of announcedTrailers(headers.get("x-amz-trailer"))) refuseUnknownChecksum(name);
@@ -335,7 +342,8 @@ export async function readDocument(
 
 /**
  * Reads an XML body and returns its root, which must have this name. Parsing a long document yields to other requests.
- * The elements count against the client's share of memory until the request ends.
+ * The elements count against the client's share of memory until the request ends. Throws MaxMessageLengthExceeded above
+ * `bytesMax`, and MalformedXML for an invalid document.
  */
 export async function readXmlRequest(call: Call, bytesMax: number, root: string): Promise<XmlElement> {
   return await xmlOf(call, await readDocument(call, bytesMax), root);

@@ -221,7 +221,7 @@ export class RequestCall implements Call, PermitDeps, Revocable {
     return again === null ? null : { principal: again.principal, bucket };
   }
 
-  /** It uses a call of its own, because the handler is still using this one. */
+  /** Authorizes a running download again. It uses a call of its own, because the handler is still using this one. */
   private async authorizeAgain(deps: CallDeps, { principal, bucket }: Judged): Promise<void> {
     const { response, query, identity, form, requestId, commonHeaders } = this;
     const facts = { response, place: this, query, identity, form, requestId, commonHeaders };

@@ -26,6 +26,9 @@ const DELIMITER_CHARACTERS_MAX = 16;
 /** Memory of one part of an expression, parsed and compiled. */
 const NODE_BYTES = 256;
 
+/**
+ * Reads a SelectObjectContent request. Throws a WireError for an invalid document, and a SelectError for invalid SQL.
+ */
 export async function readSelectRequest(call: Call): Promise<ParsedSelect> {
   const document = await readDocument(call, DOCUMENT_BYTES_MAX);
   if (document.length === 0) throw new WireError("EmptyRequestBody", "The request body cannot be empty.");
@@ -59,7 +62,10 @@ function isWholeTable({ from }: SelectStatement): boolean {
   return from.length === 1 && from[0]?.kind === "elements";
 }
 
-/** Parsing and compiling cannot pause, so each of them waits for its share of a turn. */
+/**
+ * Parses and checks the SQL expression. Parsing and compiling cannot pause, so each of them waits for its share of a
+ * turn.
+ */
 async function statementOf(root: XmlElement, { objects, signal }: Call): Promise<SelectStatement> {
   const expression = required(root, "Expression").text;
   if (expression.trim() === "") throw missing("Expression");

@@ -55,7 +55,10 @@ function systemDocument(): string {
   );
 }
 
-/** All figures are bytes. What is available is bounded by the drives, which other buckets fill, too. */
+/**
+ * Builds the capacity document for Veeam. All figures are bytes. What is available is bounded by the drives, which
+ * other buckets fill, too.
+ */
 async function capacityDocument({ objects, bucket: name, usableSpace }: Call): Promise<string> {
   const [bucket, usage, space] = await Promise.all([bucketOf(objects, name), objects.store.usage(name), usableSpace()]);
   if (usage === null) throw new WireError("SlowDownRead", "The size of the bucket is not known yet.");

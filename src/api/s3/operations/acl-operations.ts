@@ -116,8 +116,8 @@ async function requestedAcl(call: Call, owners: AclOwners): Promise<Acl> {
 }
 
 /**
- * Throws if the bucket does not accept the ACL. In a bucket without ACLs a private one is accepted, unless the bucket
- * itself turned ACLs off.
+ * Checks that the bucket accepts the ACL, and throws a WireError otherwise. In a bucket without ACLs a private one is
+ * accepted, unless the bucket itself turned ACLs off.
  */
 async function requireAccepted(call: Call, acl: Acl, { settings, hasLists }: Omit<Found, "bucket">): Promise<void> {
   if (!hasLists && (!isPrivate(acl) || settings.ownership !== null)) throw notSupported();
@@ -158,7 +158,7 @@ export function ownOfNewBucket(call: Call): ReadonlyMap<OwnDocument, Uint8Array>
   return own;
 }
 
-/** Throws BucketAlreadyExists if the existing bucket belongs to another account. */
+/** Checks that the existing bucket belongs to the caller's account. Throws BucketAlreadyExists otherwise. */
 export async function requireOwnBucket(call: Call): Promise<void> {
   const { settings } = await bucketFound(call);
   if (call.access.hasAccounts && settings.owner !== call.access.principal.canonicalId) {
@@ -196,7 +196,10 @@ export async function aclOfNewVersion(call: Call): Promise<ReadonlyMap<string, U
   return stored === null ? NO_ENTRIES : new Map([[ACL_KEY, stored]]);
 }
 
-/** A bucket without any setting about ACLs takes every header for them, valid or not, without effect, like MinIO. */
+/**
+ * Ignores a request's ACL, and notes that it did. A bucket without any setting about ACLs takes every header for them,
+ * valid or not, without effect, like MinIO.
+ */
 function ignoreAcl(call: Call, canned: string): typeof NO_ENTRIES {
   const requested = GRANT_HEADERS.find(([name]) => call.parameter(name) !== undefined)?.[0] ?? canned.slice(0, 64);
   if (!/^(?:|private|bucket-owner-.*)$/.test(requested)) call.access.listIgnored(call.bucket, requested);
@@ -204,8 +207,9 @@ function ignoreAcl(call: Call, canned: string): typeof NO_ENTRIES {
 }
 
 /**
- * Throws if a bucket without ACLs does not accept this one. A private ACL is accepted. Others are ignored if they are
- * canned and ACLs are off by the server's default. A bucket that turned ACLs off itself refuses them, as on AWS.
+ * Checks an ACL that is sent to a bucket without ACLs, and throws a WireError if the bucket refuses it. A private ACL
+ * is accepted. Others are ignored if they are canned and ACLs are off by the server's default. A bucket that turned
+ * ACLs off itself refuses them, as on AWS.
  */
 function requireHarmless(call: Call, settings: AccessSettings, requested: Acl, canned: string): void {
   const isStrict = settings.ownership !== null;

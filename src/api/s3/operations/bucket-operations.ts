@@ -134,7 +134,10 @@ export async function createBucket(call: Call): Promise<S3Reply> {
   return reply(200, { Location: `/${call.bucket}`, "x-amz-bucket-arn": arnOf(call.bucket) });
 }
 
-/** Throws unless the location constraint fits the server's region. AWS refuses the name us-east-1; MinIO takes it. */
+/**
+ * Checks that the location constraint fits the server's region, and throws a WireError otherwise. AWS refuses the name
+ * us-east-1; MinIO takes it.
+ */
 function requirePlace(region: string, constraint: string): void {
   const isHere = region === "" || constraint === region;
   if (constraint === "" || isHere || (constraint === "EU" && region === "eu-west-1")) return;
@@ -315,7 +318,10 @@ async function setTags(call: Call, tagging: string, status: number): Promise<S3R
   return reply(status, { "x-amz-version-id": versionIdHeader(result) });
 }
 
-/** Responds 202 if a copy is being made, and 200 if there is one already. */
+/**
+ * Requests a local copy of a version that is in a tier. Responds 202 if a copy is being made, and 200 if there is one
+ * already.
+ */
 export async function restoreObject(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "RestoreRequest");
   const days = childText(root, "Days") ?? "";

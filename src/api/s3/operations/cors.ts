@@ -88,7 +88,10 @@ function headersFor(requested: CorsRequest, bucket: Bucket | null, global: reado
   return headers;
 }
 
-/** Returns the headers that answer a preflight request. `target` is "bucket" or "object" and is used in the error. */
+/**
+ * Returns the headers that answer a preflight request. `target` is "bucket" or "object" and is used in the error.
+ * Throws BadRequest for a malformed request, and AccessForbidden if no rule allows the request.
+ */
 export function preflight(
   request: HttpRequest,
   bucket: Bucket | null,

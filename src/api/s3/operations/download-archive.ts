@@ -59,7 +59,10 @@ export async function downloadArchive(call: Call): Promise<null> {
   return null;
 }
 
-/** The form selects the objects. Whoever sees a presigned URL could otherwise post it again for any others. */
+/**
+ * Checks that the signature covers the form. The form selects the objects. Whoever sees a presigned URL could otherwise
+ * post it again for any others.
+ */
 function requireSignedForm({ identity: { payload } }: Call): void {
   if (payload.kind !== "plain" || payload.sha256 === null) {
     throw new WireError("AccessDenied", "The signature must cover the SHA-256 of the form.");
@@ -74,7 +77,10 @@ function namesOf(json: string): ReadonlySet<string> {
   }
 }
 
-/** Keys are arbitrary text. A member's name must not lead out of the folder into which the archive is unpacked. */
+/**
+ * Converts a key to a safe member name. Keys are arbitrary text. A member's name must not lead out of the folder into
+ * which the archive is unpacked.
+ */
 function memberName(path: string): string {
   const segments = path
     .replace(/\\|\p{Cc}/gu, "_")
@@ -168,7 +174,10 @@ class Archive implements Disposable {
     });
   }
 
-  /** Throws AccessDenied instead of sending an archive that has nothing but refusals. */
+  /**
+   * Ends the archive, with a note on the objects that are missing from it. Throws AccessDenied instead of sending an
+   * archive that has nothing but refusals.
+   */
   async finish(): Promise<void> {
     if (this.firstDenied !== null && this.zip.heldBytes === 0) throw denied(this.firstDenied);
 

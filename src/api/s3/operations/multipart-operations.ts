@@ -105,7 +105,7 @@ export function uploadPart(call: Call): Promise<S3Reply> {
   return uploadPartWith(call, call.objects, "client");
 }
 
-/** UploadPart for a client or for replication. */
+/** Serves UploadPart for a client or for replication. */
 export async function uploadPartWith(call: Call, objects: ObjectContext, origin: Origin): Promise<S3Reply> {
   refuseUnsupported(call);
   const result = await upload(objects, {
@@ -217,7 +217,7 @@ export function completeMultipartUpload(call: Call): Promise<S3Reply> {
   return completeWith(call, call.objects, {});
 }
 
-/** CompleteMultipartUpload. `overrides` replace what the request says; replication uses them. */
+/** Serves CompleteMultipartUpload. `overrides` replace what the request says; replication uses them. */
 export async function completeWith(
   call: Call,
   objects: ObjectContext,
@@ -362,7 +362,10 @@ export async function abortMultipartUpload(call: Call): Promise<S3Reply> {
   return reply(204);
 }
 
-/** For a prefix that loses its leading slash, lists the uploads of exactly that key, in the client's spelling. */
+/**
+ * Returns a page of multipart uploads. For a prefix that loses its leading slash, lists the uploads of exactly that
+ * key, in the client's spelling.
+ */
 async function uploadsPage(
   call: Call,
   common: Common,

@@ -136,7 +136,7 @@ export function headObject(call: Call): Promise<S3Reply | null> {
   return isVeeamDocument(call.key) ? storedOrVeeam(call, false) : serveObject(call, false);
 }
 
-/** A stored object with the key of a Veeam document takes precedence over the virtual one. */
+/** Serves the stored object with the key of a Veeam document, or the virtual document if there is no such object. */
 async function storedOrVeeam(call: Call, withBody: boolean): Promise<S3Reply | null> {
   try {
     return await serveObject(call, withBody);
@@ -146,7 +146,10 @@ async function storedOrVeeam(call: Call, withBody: boolean): Promise<S3Reply | n
   }
 }
 
-/** A replicating server asks for the tags with its HEAD, to compare them with its own. */
+/**
+ * Returns whether the response includes the tags. A replicating server asks for the tags with its HEAD, to compare them
+ * with its own.
+ */
 async function showsTags({ request, access, bucket, key, query }: Call, info: VersionInfo): Promise<boolean> {
   if (request.headers.get("x-amz-tagging-directive") !== "ACCESS") return false;
   return await access.mayUse(onObject("s3:GetObjectTagging", bucket, key, query.get("versionId")), accessOf(info));
@@ -299,8 +302,9 @@ const OVERRIDES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Throws if an anonymous request overrides how browsers show the content: anyone could make a link that runs it as a
- * page. AWS refuses all overrides. Links that force a download are harmless, and common with MinIO.
+ * Refuses, with InvalidRequest, an anonymous request that overrides how browsers show the content: anyone could make a
+ * link that runs the content as a page. AWS refuses all overrides. Links that force a download are harmless, and common
+ * with MinIO.
  */
 function refuseOverridesOfAnonymous(call: Call): void {
   const { identity, query } = call;

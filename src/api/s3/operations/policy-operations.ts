@@ -43,7 +43,7 @@ export async function putBucketPolicy(call: Call): Promise<S3Reply> {
   return reply(204);
 }
 
-/** Clients of MinIO take away all access with an empty list of statements. */
+/** Returns whether a policy is empty. Clients of MinIO take away all access with an empty list of statements. */
 function hasNoStatements(document: Uint8Array): boolean {
   const text = document.length > 256 ? "" : Buffer.from(document).toString().replace(/\s/g, "");
   return /^\{(?:"\w+":"[^"]*",)*"Statement":\[\](?:,"\w+":"[^"]*")*\}$/.test(text);

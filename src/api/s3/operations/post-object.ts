@@ -49,7 +49,7 @@ const KEY_FIELD_MAX = 2048;
 
 /**
  * Converts a form to a PUT request. Reads the body up to the file. As on AWS, the signature is checked first, then the
- * policy, then the size of the file.
+ * policy, then the size of the file. Throws a WireError if the form is malformed or fails one of these checks.
  */
 export async function asPut(
   request: HttpRequest,

@@ -60,7 +60,10 @@ export async function readThrough(
   return null;
 }
 
-/** The event describes the version by the headers of the target's response, without its metadata. */
+/**
+ * Publishes the event of a proxied read. The event describes the version by the headers of the target's response,
+ * without its metadata.
+ */
 function publishRead(call: Call, kind: string, headers: ReadonlyMap<string, string>): void {
   publishAccess(call, kind, {
     bucket: call.bucket,
@@ -75,8 +78,9 @@ function publishRead(call: Call, kind: string, headers: ReadonlyMap<string, stri
 }
 
 /**
- * The request was admitted while the version was missing, which also admits a caller who may only list the bucket. A
- * decision that depends on the version's tags or ACL was made without them.
+ * Returns whether the caller may read the version from a target. The request was admitted while the version was
+ * missing, which also admits a caller who may only list the bucket. A decision that depends on the version's tags or
+ * ACL was made without them.
  */
 async function mayRead({ access, bucket, key, query }: Call, kind: string): Promise<boolean> {
   const action = kind === "tagging" ? "s3:GetObjectTagging" : "s3:GetObject";

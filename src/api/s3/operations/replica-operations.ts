@@ -104,7 +104,9 @@ export function completeReplica(call: Call): Promise<S3Reply> {
   });
 }
 
-/** A copy onto itself, which carries the version's tags, retention and hold. */
+/**
+ * Receives a version's replicated tags, retention and legal hold, which arrive as a copy of the version onto itself.
+ */
 export async function replicateSettings(call: Call): Promise<S3Reply> {
   refuseConditions(call);
   const target = targetOf(call);
@@ -141,7 +143,10 @@ export async function replicateDelete(call: Call): Promise<S3Reply> {
   return reply(204, { "x-amz-version-id": target.versionId, "x-amz-delete-marker": isMarker ? "true" : null });
 }
 
-/** A header that policies can see is obeyed or refused. Ignored, it would get a request past their conditions. */
+/**
+ * Returns the error for a header that a replicated request cannot have. Ignoring a header that policies can see would
+ * get a request past their conditions.
+ */
 function unobeyed(what: string): WireError {
   return new WireError("InvalidRequest", `This replicated request cannot have ${what}.`);
 }
@@ -164,7 +169,7 @@ function sourceTime(call: Call): bigint {
   return pastTimeFrom(call, SOURCE_MTIME) ?? call.objects.clock.nowNs();
 }
 
-/** A replica has only the checksum of its source. */
+/** Returns the context without a default checksum, because a replica has only the checksum of its source. */
 function withoutDefaults(call: Call): ObjectContext {
   return { ...call.objects, defaultChecksum: null };
 }
@@ -184,7 +189,10 @@ function newReplica(call: Call, isUpload: boolean): NewReplica {
   };
 }
 
-/** Empty lock headers mean that the lock was cleared. A retention may have ended since the source took it. */
+/**
+ * Parses the tags, retention and legal hold of a replica, with their times. Empty lock headers mean that the lock was
+ * cleared. A retention may have ended since the source took it.
+ */
 function settingsFrom(call: Call): SentSettings {
   const lock = (name: string): string => call.parameter(`x-amz-object-lock-${name}`) ?? "";
 
@@ -207,7 +215,10 @@ function settingsFrom(call: Call): SentSettings {
   };
 }
 
-/** MinIO may send no type. Only a composite checksum ends with the number of its parts. */
+/**
+ * Returns the checksum type of a replica. MinIO may send no type. Only a composite checksum ends with the number of its
+ * parts.
+ */
 function typeOf(call: Call, algorithm: ChecksumName | null): ChecksumType | null {
   if (algorithm === null) return null;
   const named = checksumTypeFrom(call.parameter("x-amz-checksum-type"));

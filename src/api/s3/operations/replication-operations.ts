@@ -56,7 +56,10 @@ export async function getResyncStatus(call: Call): Promise<S3Reply> {
   return json(await call.replication.resyncStatus(bucket, call.query.get("arn") ?? "", await mayList(call, "")));
 }
 
-/** This bucket is the target. See replication/comparison/key-range.ts. */
+/**
+ * Describes a range of keys to a replication source that compares itself with this bucket. See
+ * replication/comparison/key-range.ts.
+ */
 export async function compareRange(call: Call): Promise<S3Reply> {
   const text = (name: string): string => call.query.get(name) ?? "";
   const range = { prefix: text("prefix"), after: text("after"), last: text("last") };

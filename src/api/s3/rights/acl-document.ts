@@ -35,7 +35,10 @@ export interface AclOwners {
   readonly bucketOwner: string;
 }
 
-/** Returns the ACL that headers or a form's fields ask for, or null if they ask for none. */
+/**
+ * Returns the ACL that headers or a form's fields ask for, or null if they ask for none. Throws a WireError for an
+ * unknown canned ACL, for invalid or too many grants, and for a canned ACL together with grants.
+ */
 export function aclFromHeaders(
   call: Pick<Call, "parameter">,
   accounts: Accounts,

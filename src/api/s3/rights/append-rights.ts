@@ -20,7 +20,7 @@ export const toAppend: Rights = async (call, operation) => [
   onObject("s3:GetObject", call.bucket, call.key, ""),
 ];
 
-/** Throws AccessDenied unless the caller may set everything that the new version keeps of `current`. */
+/** Checks that the caller may set everything that the new version keeps of `current`. Throws AccessDenied otherwise. */
 export async function requireKept(call: Call, current: VersionInfo): Promise<void> {
   if (call.access.mayEverything) return;
 

@@ -16,7 +16,10 @@ import type { Call } from "../call/call.ts";
 import type { Operation } from "../call/operation.ts";
 import { decodeTags } from "../wire/header-text.ts";
 
-/** Throws AccessDenied unless the caller may use the operation. Returns what that asks of the versions that it uses. */
+/**
+ * Checks that the caller may use the operation, and throws AccessDenied otherwise. Returns the checks that must be
+ * repeated on the versions that the operation uses.
+ */
 export async function authorize(operation: Operation, call: Call): Promise<readonly VersionCheck[]> {
   const expected = call.parameter(EXPECTED_OWNER);
   if (expected !== undefined) await requireExpectedOwner(call, expected, call.bucket);
@@ -57,8 +60,8 @@ function isEtag(condition: string | undefined): boolean {
 }
 
 /**
- * Throws AccessDenied unless the caller may read or list the key. An ETag is usually the MD5 of the content, so a
- * conditional write or delete would let other callers test guesses of the content.
+ * Checks that the caller may read or list the key. Throws AccessDenied otherwise. An ETag is usually the MD5 of the
+ * content, so a conditional write or delete would let other callers test guesses of the content.
  */
 export async function requireToSeeEtag(call: Call, key: string): Promise<void> {
   const reading = onObject("s3:GetObject", call.bucket, key, "");
@@ -72,8 +75,8 @@ function isNone(version: unknown): boolean {
 const REQUEST_TAGS = "s3:requestobjecttag";
 
 /**
- * A copy has the tags of its source unless the directive says REPLACE. Policies must see those instead of the ignored
- * header.
+ * Gives the policies the tags that a copy will have. A copy has the tags of its source unless the directive says
+ * REPLACE. Policies must see those instead of the ignored header.
  */
 async function seeCopiedTags(call: Call, source: Omit<WantedAccess, "anyOf">): Promise<VersionCheck[]> {
   const { access } = call;
@@ -116,7 +119,7 @@ export async function requireLock(
   });
 }
 
-/** Throws AccessDenied if the bucket blocks public access of this kind. That holds for root, too. */
+/** Enforces the bucket's public access block. Throws AccessDenied, even to root, if this kind of access is blocked. */
 export async function requireNotBlocked(call: Call, kind: "BlockPublicAcls" | "BlockPublicPolicy"): Promise<void> {
   await call.require(async () => {
     const bucket = await call.access.bucket(call.bucket);
@@ -137,14 +140,17 @@ export function isAuthorized(operation: Operation, call: Call): boolean {
   );
 }
 
-/** Throws AccessDenied if the bucket belongs to another account than the client expects. */
+/** Checks that the bucket belongs to the account that the client expects. Throws AccessDenied otherwise. */
 async function requireExpectedOwner(call: Call, expected: string | undefined, bucket: string): Promise<void> {
   if (expected === undefined || bucket === "") return;
   const owner = await call.access.ownerOf(bucket);
   if (owner !== null && owner !== expected && expected !== ACCOUNT_NUMBER) throw denied();
 }
 
-/** Throws AccessDenied unless the caller may learn that the key does not exist. As on AWS, a read needs to list. */
+/**
+ * Checks that the caller may learn that the key does not exist. As on AWS, a read needs the permission to list for
+ * that. Throws AccessDenied otherwise.
+ */
 export async function requireToSeeAbsence(call: Call, operation: Operation): Promise<void> {
   if (operation.readsObject && !(await mayList(call))) throw denied(onListing(call.bucket, call.key));
 }
@@ -177,7 +183,10 @@ export function onBypass(call: Call, key: string): WantedAccess[] {
   return [onObject("s3:BypassGovernanceRetention", call.bucket, key, call.query.get("versionId"))];
 }
 
-/** Throws unless the caller may delete this key, as one of several in a request. `etag` is the deletion's condition. */
+/**
+ * Checks that the caller may delete this key, as one of several in a request. Throws AccessDenied otherwise. `etag` is
+ * the deletion's condition.
+ */
 export async function requireDeletion(
   call: Call,
   key: string,
@@ -230,7 +239,10 @@ export async function visibleBuckets(
   throw denied(listingAll);
 }
 
-/** False if the bucket's settings cannot be read, because its policy may deny it. */
+/**
+ * Returns whether the list of buckets shows this bucket to the caller. Returns false if the bucket's settings cannot be
+ * read, because the bucket policy may deny access.
+ */
 async function maySee({ access }: Call, { name, settings }: ListedBucket): Promise<boolean> {
   if (settings === null) return false;
   for (const action of ["s3:ListBucket", "s3:GetBucketLocation"]) {

@@ -12,7 +12,10 @@ import { onObject } from "./authorize.ts";
 /** Returns the XML elements of the object at this index of a page. */
 export type MetadataXml = (index: number) => string;
 
-/** The elements are "" without the parameter or without permission. */
+/**
+ * Returns a function that gives the XML of each listed object's metadata, for `?metadata=true`. The elements are ""
+ * without the parameter or without permission.
+ */
 export async function listedMetadata(call: Call, page: readonly ListedObject[]): Promise<MetadataXml> {
   if (call.query.get("metadata") !== "true") return () => "";
 

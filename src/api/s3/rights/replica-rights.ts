@@ -49,13 +49,18 @@ function isNamed(call: Call): Promise<boolean> {
   return call.access.may({ ...onObject(actionOf(call), call.bucket, call.key), needsName: true });
 }
 
-/** A client's request for a delete marker names no version. */
+/**
+ * Returns the access that a client would need for this delete. A client's request for a delete marker names no version.
+ */
 function toDelete({ bucket, key, request, query }: Call): WantedAccess {
   const versionId = request.headers.get(SOURCE_MARKER) === "true" ? undefined : query.get("versionId");
   return { ...onObject("s3:DeleteObject", bucket, key, versionId), headers: {} };
 }
 
-/** A client's write names no version, and cannot store SSE-C without a header that policies see. */
+/**
+ * Returns the access that a client would need for this write. A client's write names no version, and cannot store SSE-C
+ * without a header that policies see.
+ */
 function toWrite(call: Call): WantedAccess {
   const headers = Object.fromEntries(call.request.headers);
   if (hasSeal(call)) headers["x-amz-server-side-encryption-customer-algorithm"] = "AES256";
@@ -63,8 +68,9 @@ function toWrite(call: Call): WantedAccess {
 }
 
 /**
- * Throws AccessDenied unless the signature covers the headers of replication. Otherwise the holder of a presigned URL
- * could add them, and use the signer's right to replicate: to backdate a version, or to pass a GOVERNANCE retention.
+ * Checks that the signature covers the replication headers, and throws AccessDenied if it does not. Without this check,
+ * the holder of a presigned URL could add the headers and use the signer's permission to replicate: to backdate a
+ * version, or to bypass a GOVERNANCE retention.
  */
 export function requireSignedReplication({ identity, request }: Call): void {
   if (identity.isPresigned || identity.signatureVersion !== "AWS4-HMAC-SHA256") throw denied();
@@ -76,8 +82,9 @@ export function requireSignedReplication({ identity, request }: Call): void {
 }
 
 /**
- * Throws NoSuchBucket if a peer site means an earlier or a later bucket of this name. Otherwise versions would pass
- * between a removed bucket and its successor while only one of the two sites knows of the change.
+ * Checks the bucket generation in a peer site's request. Throws NoSuchBucket if a peer site means an earlier or a later
+ * bucket of this name. Otherwise versions would pass between a removed bucket and its successor while only one of the
+ * two sites knows of the change.
  */
 export async function requireSameBucket({ access, request, objects, bucket }: Call): Promise<void> {
   if (!access.isSitePeer) return;

@@ -22,7 +22,10 @@ interface EventLine {
   ];
 }
 
-/** Throws AccessDenied if the listener would get no event about any object, so that it does not wait in vain. */
+/**
+ * Checks that a listener may see some events. Throws AccessDenied if the listener would get no event about any object,
+ * so that it does not wait in vain.
+ */
 export async function requireSomeEvents({ access, bucket }: Call): Promise<void> {
   if (await access.isAllowedSomewhere(["s3:ListBucket", "s3:GetObject"], bucket)) return;
   throw new WireError("AccessDenied", "Events name objects, so a listener needs s3:ListBucket or s3:GetObject too.");

@@ -6,7 +6,10 @@ import { WireError } from "./wire-error.ts";
 
 const HEADER_BYTES_MAX = 8 * 1024;
 
-/** Throws MetadataTooLarge if names and values are too long together. Call before anything else reads the headers. */
+/**
+ * Enforces the size limit of the request headers. Throws MetadataTooLarge if names and values are too long together.
+ * Call before anything else reads the headers.
+ */
 export function requireShortHeaders(headers: ReadonlyMap<string, string>): void {
   let bytes = 0;
   for (const name of headers.keys()) bytes += name.length + (headers.get(name) as string).length;

@@ -15,6 +15,7 @@ export function decodePercent(text: string): string {
   }
 }
 
+/** Parses a query string into decoded pairs, in order. Throws a WireError for an invalid escape or invalid UTF-8. */
 export function parseQuery(rawQuery: string): [string, string][] {
   if (rawQuery === "") return [];
   return rawQuery

@@ -32,7 +32,10 @@ export class TarReader {
   private readonly global = new Map<string, string>();
   private current: Content | null = null;
 
-  /** `pause` is called before each header and between records, because an archive can have many of them in a row. */
+  /**
+   * Creates a reader for the tar archive in `source`. `pause` is called before each header and between records, because
+   * an archive can have many of them in a row.
+   */
   constructor(
     source: ByteSource,
     private readonly pause: () => Promise<void> = () => Promise.resolve(),
@@ -40,7 +43,7 @@ export class TarReader {
     this.bytes = new Bytes(source);
   }
 
-  /** Returns the next member, or null at the end of the archive. */
+  /** Returns the next member, or null at the end of the archive. Throws a WireError if the archive is malformed. */
   async next(): Promise<TarMember | null> {
     await this.current?.skip();
     this.current = null;
@@ -82,7 +85,7 @@ export class TarReader {
     };
   }
 
-  /** Returns null at the end of the archive: that of the source, or two blocks of zeros. */
+  /** Reads the next header. Returns null at the end of the source, or after two blocks of zeros. */
   private async header(): Promise<Header | null> {
     for (let zeroBlocks = 0; zeroBlocks < 2; zeroBlocks++) {
       const block = await this.bytes.exactly(BLOCK_BYTES);

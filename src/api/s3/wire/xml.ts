@@ -58,7 +58,7 @@ export function* xmlInPieces(root: string, children: readonly (XmlNode | null)[]
   yield `${piece}</${root}>`;
 }
 
-/** Parses a short document whose root has this name. */
+/** Parses a short document whose root has this name. Throws a WireError if the document is malformed. */
 export function parseXml(bytes: Uint8Array, root: string): XmlElement {
   try {
     return parseXmlDocument(bytes, root);
@@ -67,7 +67,10 @@ export function parseXml(bytes: Uint8Array, root: string): XmlElement {
   }
 }
 
-/** Parses a document of any length whose root has this name. Calls `pause` between its pieces. */
+/**
+ * Parses a document of any length whose root has this name. Calls `pause` between its pieces. Throws a WireError if the
+ * document is malformed.
+ */
 export async function parseLongXml(bytes: Uint8Array, root: string, pause: () => Promise<void>): Promise<XmlElement> {
   try {
     return await parseLongXmlDocument(bytes, root, pause);

@@ -32,7 +32,10 @@ export class ZipWriter {
   private readonly pages: { readonly bytes: Buffer; used: number }[] = [];
   private count = 0;
 
-  /** `offset` is the number of bytes that precede the archive in its file. */
+  /**
+   * Creates a writer that sends a zip archive to `sink`. `offset` is the number of bytes that precede the archive in
+   * its file.
+   */
   constructor(
     private readonly sink: ByteSink,
     private offset = 0,

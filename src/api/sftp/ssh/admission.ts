@@ -61,7 +61,7 @@ export class SftpAdmission {
     return false;
   }
 
-  /** Must be called when a connection closes. */
+  /** Frees the place of a connection. Must be called when the connection closes. */
   remove(applicant: Applicant): void {
     const pending = this.pending.get(applicant);
     if (pending !== undefined) this.byNetwork.remove(pending);

@@ -109,7 +109,10 @@ export class SftpChannel {
     }
   }
 
-  /** To be called when the client may have sent or read something, and when the connection has ended. */
+  /**
+   * Resumes the channel. To be called when the client may have sent or read something, and when the connection has
+   * ended.
+   */
   wake(): void {
     this.renewWindow();
     this.resume?.();
@@ -150,7 +153,10 @@ export class SftpChannel {
     if (isWanted && this.inboxBytes <= INBOX_HIGH_WATER_BYTES) windowAdjust(this.raw);
   }
 
-  /** Other channels do not count: a client may leave one unread while it waits for another. */
+  /**
+   * Returns whether the client has left too many responses unread. Other channels do not count: a client may leave one
+   * unread while it waits for another.
+   */
   private isBlocked(): boolean {
     if (!canRespond(this.raw)) return false;
 
@@ -178,7 +184,10 @@ export class SftpChannel {
   }
 }
 
-/** The package throws for a response after the client's end of input. */
+/**
+ * Returns whether the channel is still open both ways. The package throws for a response after the client's end of
+ * input.
+ */
 export function canRespond({ incoming, outgoing }: RawChannel): boolean {
   return incoming.state === "open" && outgoing.state === "open";
 }

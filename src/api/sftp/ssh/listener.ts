@@ -55,9 +55,9 @@ export interface SftpHandler {
   readonly user: string;
   /** Reports the bytes of responses that the client has not read, and of requests that wait. */
   setBuffered(bytes: number): void;
-  /** `fields` are those of the request's packet after its id. Must not throw. */
+  /** Serves one SFTP request. `fields` are those of the request's packet after its id. Must not throw. */
   handle(request: string, fields: readonly unknown[]): Promise<SftpResponse>;
-  /** Called once, after the last request. Must not throw. */
+  /** Ends the session. Called once, after the last request. Must not throw. */
   close(): Promise<void>;
 }
 
@@ -73,7 +73,10 @@ export interface SftpListenerOptions {
   /** An empty list stands for the defaults. */
   readonly algorithms: Readonly<Record<"key" | "kex" | "cipher" | "mac", readonly string[]>>;
   readonly clock: Clock;
-  /** Returns null if the login is refused. `disconnect` ends the connection. */
+  /**
+   * Authenticates a user, and returns the handler of the user's requests. Returns null if the login is refused.
+   * `disconnect` ends the connection.
+   */
   login(user: string, proof: Proof, address: string, disconnect: () => void): Promise<SftpHandler | null>;
   onConnections(count: number): void;
 }
@@ -154,7 +157,10 @@ export async function listenSftp(options: SftpListenerOptions): Promise<{ port: 
   };
 }
 
-/** Names that this build lacks, such as ChaCha20, are left out, so that MinIO's flags keep working. */
+/**
+ * Selects the algorithms to offer. Names that this build lacks, such as ChaCha20, are left out, so that MinIO's flags
+ * keep working.
+ */
 function chosen(wanted: readonly string[], supported: readonly string[], defaults: readonly string[]): string[] {
   if (wanted.length === 0) return [...defaults];
 
@@ -230,7 +236,10 @@ class SshConnection implements Applicant {
     await Promise.all([this.queue, ...this.attached.values()]);
   }
 
-  /** Key exchanges take turns only in the admission's queue. A stranger gets no second one, and a user few. */
+  /**
+   * Counts a repeated key exchange, and disconnects after too many. Key exchanges take turns only in the admission's
+   * queue. A stranger gets no second one, and a user few.
+   */
   private countRekey(): void {
     const { socket, options } = this;
     const byTraffic = (socket.bytesRead + socket.bytesWritten) / REKEYS.bytesForOne;
@@ -260,7 +269,10 @@ class SshConnection implements Applicant {
     return { bytes: bytes + this.socket.writableLength, responses };
   }
 
-  /** Also checks the limits. In a microtask, because the package may get the socket's event after us. */
+  /**
+   * Wakes all channels and checks the limits. Runs in a microtask, because the SSH package may get the socket's event
+   * later than this class.
+   */
   private wakeChannels(): void {
     queueMicrotask(() => {
       try {
@@ -279,7 +291,7 @@ class SshConnection implements Applicant {
     await handler?.close();
   }
 
-  /** An exception of the package ends this connection, not the process. */
+  /** Runs a step after the earlier steps. An exception of the package ends this connection, not the process. */
   private enqueue(step: () => Promise<void>): void {
     this.queue = this.queue.then(step).catch(() => {
       this.socket.destroy();

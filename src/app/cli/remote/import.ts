@@ -56,7 +56,7 @@ export const verifyAll: RunRemote = (given, call, print) => {
   return withBoth(output, (a, b) => runVerify(a, b, command, output));
 };
 
-/** Throws UsageError. */
+/** Resolves the source and the target of the command. Throws UsageError if the operands do not fit together. */
 export function twoServersOf(command: RemoteCommand, call: Call): TwoServers {
   const options = optionsOf(call);
   const from = serverPlaceOf(call.operand(0), command, call, () => keysOf("FROM", command), "S3 server");
@@ -196,7 +196,10 @@ async function runPasses(
   return 0;
 }
 
-/** Listings are the only source of keys, for the copy and for its check. */
+/**
+ * Tells the user what the source's listings leave out. Listings are the only source of keys, for the copy and for its
+ * check.
+ */
 function adviseOnUnlisted({ kind, name }: RemotePrefix, verb: "copied" | "compared", output: Output): void {
   if (kind === "s3") output.line("advice", `Not ${verb}: older versions and delete markers of ${name}.`);
   if (kind !== "minio") return;

@@ -59,7 +59,10 @@ function noRules(bucket: string): string[] {
   return [bucket === "" ? "No bucket has lifecycle rules." : `${bucket} has no lifecycle rules.`];
 }
 
-/** `mc ilm rule export` and the AWS CLI write S3's document as JSON, with plural names for repeated elements. */
+/**
+ * Converts lifecycle rules to XML, unless they are XML already. `mc ilm rule export` and the AWS CLI write S3's
+ * document as JSON, with plural names for repeated elements.
+ */
 function rulesXml(path: string, text: string): string {
   if (text.trimStart().startsWith("<")) return text;
 
@@ -87,7 +90,10 @@ function needsAttention(status: StatusRow): boolean {
   return hasFailed || status.isOverdue || status.failingTransitions !== null;
 }
 
-/** `at`: a date, or "" for now. `rules`: a document to use instead of the bucket's. Throws RemoteError. */
+/**
+ * Runs a lifecycle preview on the server, and shows its progress. `at` is a date, or "" for now. `rules` is a document
+ * to use instead of the bucket's rules. Throws RemoteError if the request fails or the preview ends early.
+ */
 export async function preview(
   server: Connection,
   { bucket, at, rules }: { readonly bucket: string; readonly at: string; readonly rules?: string },

@@ -32,7 +32,7 @@ export async function lost({ server }: RemotePath, call: Call, print: Print): Pr
   return 0;
 }
 
-/** The name is quoted, because a key may have control characters. */
+/** Formats a lost version. The name is quoted, because a key may have control characters. */
 function lineOf({ bucket, key, versionId, modTime, found }: LostVersion): string {
   const version = versionId === "" ? "no readable metadata" : `version ${versionId}  written ${modTime}`;
   return `${JSON.stringify(`${bucket}/${key}`)}  ${version}  found lost ${found}`;

@@ -162,7 +162,10 @@ export function serverPlaceOf(
   return { kind: "remote", server: new Connection(call, origin ?? server, alias, options), bucket, key };
 }
 
-/** No alias has a port or an `@`. `:PORT` is this machine, as in `--address`. */
+/**
+ * Adds `http://` to an operand that is an address rather than an alias. No alias has a port or an `@`. `:PORT` is this
+ * machine, as in `--address`.
+ */
 function withScheme(typed: string): string {
   if (/^:\d+(?:\/|$)/.test(typed)) return `http://127.0.0.1${typed}`;
   return /^[^/]*(?::\d+(?:\/|$)|@)/.test(typed) ? `http://${typed}` : typed;

@@ -25,7 +25,7 @@ type Kind = "drain" | "rebalance";
 
 class PoolError extends OperatingError<"NoSuchPool"> {}
 
-/** The exit code is 1 if a move is stuck, or was canceled while it was followed. */
+/** Returns a `sherd pool` command. The exit code is 1 if a move is stuck, or was canceled while it was followed. */
 export function pool(verb: "status" | "drain" | "rebalance" | "cancel" | "limit"): RunOnServer {
   return ({ server }, call, print) => new Session(server, call, print)[verb]();
 }
@@ -60,7 +60,7 @@ class Session {
     return await this.follow("rebalance", givers);
   }
 
-  /** Without pools: any running drain or rebalance. */
+  /** Cancels the moves of the named pools, or any running drain or rebalance if no pool is named. */
   async cancel(): Promise<number> {
     const status = await this.read();
     const isAll = this.call.operands.length === 1;
@@ -157,7 +157,10 @@ function statusLines({ pools, bandwidth, resize }: Status): string[] {
   ];
 }
 
-/** The lines of the resize have the progress and the expiry of uploads. These name the keys that hold it up. */
+/**
+ * Describes a pool during a resize, with the keys that hold the resize up. The resize's own lines have the progress and
+ * the expiry of uploads.
+ */
 function resizedPoolLines(facts: PoolMoveFacts): string[] {
   const { index, argument, state, drain } = facts;
   const head = `pool ${index + 1}  ${argument}  ${state}`;
@@ -189,7 +192,7 @@ function spaceText({ state, totalBytes, freeBytes }: PoolMoveFacts): string {
   return `${bytesText(usedBytes)} of ${bytesText(totalBytes)} used (${Math.round((100 * usedBytes) / totalBytes)} %)`;
 }
 
-/** Names are quoted, because a key may have control characters. */
+/** Describes what a move waits for. Names are quoted, because a key may have control characters. */
 function obstacleLines({ uploads, uploadKeys, uploadsExpireMs, failedKeys, failures, obstacle }: MoveFacts): string[] {
   const lines: string[] = [];
   if (uploads > 0) {

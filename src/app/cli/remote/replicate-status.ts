@@ -33,7 +33,10 @@ const ADVICE =
   "Missing versions may have been deleted on purpose, so they were not sent again. " +
   "If the target has lost data, start a resync.";
 
-/** Returns the exit code: 0 only if every target is online, was found complete, and has refused nothing. */
+/**
+ * Prints the state of each replication target. Returns the exit code: 0 only if every target is online, was found
+ * complete, and has refused nothing.
+ */
 export async function replicateStatus({ server, bucket }: RemotePath, call: Call, print: Print): Promise<number> {
   const request = { path: "/minio/admin/v3/replication/status", query: { bucket: bucket || undefined } };
   using response = await server.send({ ...request, method: "GET" });

@@ -25,7 +25,10 @@ const CRITICAL: readonly StoreState[] = ["data-lost", "no-write", "no-read"];
 const STATE_ONLY = z.strictObject({ state: z.string() });
 const LABEL_COLUMNS = 13;
 
-/** Returns the exit code: 0 if all is well, 4 if requests fail or data is lost, otherwise 1. */
+/**
+ * Prints the health of the store. Returns the exit code: 0 if all is well, 4 if requests fail or data is lost,
+ * otherwise 1.
+ */
 export async function status({ server }: RemotePath, call: Call, print: Print): Promise<number> {
   if (call.has("watch")) return await watch(server, call, print);
 
@@ -34,7 +37,7 @@ export async function status({ server }: RemotePath, call: Call, print: Print): 
   return exitCodeOf(summary);
 }
 
-/** Throws RemoteError. */
+/** Fetches the status summary. Throws RemoteError if the request fails or the key lacks admin:ServerInfo. */
 async function readSummary(server: Connection): Promise<StatusSummary> {
   const response = await server.json({ method: "GET", path: "/minio/admin/v3/sherd/summary" });
 

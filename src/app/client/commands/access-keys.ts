@@ -10,7 +10,10 @@ import type { Provider } from "./policies.ts";
 const PATHS = { builtin: "", ldap: "idp/ldap/" } as const;
 const NEVER = "1970-01-01T00:00:00Z";
 
-/** The client makes the keys, so that a request that is repeated cannot leave a second one behind. */
+/**
+ * Creates an access key. The client makes the keys, so that a request that is repeated cannot leave a second one
+ * behind.
+ */
 export async function addKey(call: Call, provider: Provider = "builtin"): Promise<void> {
   const random = (bytes: number): Buffer => Buffer.from(call.shell.rng.fill(new Uint8Array(bytes)));
   const accessKey = call.text("access-key") || random(10).toString("hex").toUpperCase();
@@ -112,7 +115,10 @@ export async function listKeysOfUsers(call: Call, provider: Provider = "builtin"
   }
 }
 
-/** Without names, these are all users, or only the caller if it may not see others. */
+/**
+ * Fetches the keys of the named users. Without names it fetches the keys of all users, or only the caller's keys if the
+ * caller may not see others.
+ */
 async function keysOfUsers(call: Call, provider: Provider): Promise<[string, KeysOfUser][]> {
   const api = new AdminApi(call);
   const path = `${PATHS[provider]}list-access-keys-bulk` as const;

@@ -16,7 +16,7 @@ export async function setQuota(call: Call): Promise<void> {
   await putQuota(call, bytes);
 }
 
-/** 0 removes the limit. */
+/** Sets a bucket's quota. 0 removes the limit. */
 export async function putQuota(call: Call, bytes: number): Promise<void> {
   const { bucket } = bucketOf(call, call.operand(0));
   const document = bytes === 0 ? {} : { quota: bytes, size: bytes, quotatype: "hard" };
@@ -112,7 +112,7 @@ export async function encryptionInfo(call: Call): Promise<void> {
   await call.say(text, { op: "info", url, encryption: { algorithm, keyId } });
 }
 
-/** `setting` is its name in the query. */
+/** Removes a bucket setting. `setting` is the setting's name in the query. */
 export async function clearSetting(call: Call, setting: string): Promise<void> {
   const url = call.operand(0);
   const { server, bucket } = bucketOf(call, url);

@@ -9,7 +9,7 @@ import { eachBucket } from "../listing.ts";
 import { bucketOf, folderPrefix, nameOf, placeInBucket, placeOf, type RemotePath, remotePlaceOf } from "../places.ts";
 import { entriesToRemove, removeAll } from "./remove.ts";
 
-/** With a key, the operand is a folder, and its bucket may exist. */
+/** Creates the bucket that each operand names. With a key, the operand is a folder, and its bucket may exist. */
 export async function makeBuckets(call: Call): Promise<void> {
   await call.forEachOperand(async (operand) => {
     const created = (): Promise<void> =>
@@ -83,7 +83,7 @@ export async function versioningInfo(call: Call): Promise<void> {
   await call.say(text, { Op: "info", url, versioning: { status, MFADelete: "" } });
 }
 
-/** "Enabled", "Suspended" or empty. */
+/** Fetches a bucket's versioning status: "Enabled", "Suspended" or "". */
 async function versioningOf({ server, bucket }: RemotePath): Promise<string> {
   const xml = await server.setting(bucket, "versioning", "VersioningConfiguration");
   return textOf(xml, "Status") ?? "";

@@ -7,7 +7,7 @@ import { remotePlaceOf } from "../places.ts";
 
 const PAIR = /(\w+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))/g;
 
-/** Without values it lists the sub-systems, or the keys of one. */
+/** Changes the server's configuration. Without values it lists the sub-systems, or the keys of one. */
 export async function setConfig(call: Call): Promise<void> {
   const line = call.operands.slice(1).join(" ");
   if (line.includes("=")) return await change(call, "PUT", "set-config-kv");
@@ -24,7 +24,10 @@ export async function resetConfig(call: Call): Promise<void> {
   await change(call, "DELETE", "del-config-kv");
 }
 
-/** The server parses the line. Like `mc`, this sends it without the quotes that the shell has removed. */
+/**
+ * Sends the operands as one line of configuration. The server parses the line. Like `mc`, this sends it without the
+ * quotes that the shell has removed.
+ */
 async function change(call: Call, method: "PUT" | "DELETE", operation: string): Promise<void> {
   const { headers } = await new AdminApi(call).sendSealed(method, operation, {}, call.operands.slice(1).join(" "));
 

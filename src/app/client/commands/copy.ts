@@ -71,7 +71,10 @@ export async function transferAll(call: Call, transfer: Transfer): Promise<void>
   await copier.finish();
 }
 
-/** With a mistyped alias, `mc` copies to a folder of that name, and a backup seems to have worked. */
+/**
+ * Checks that one side is remote, and that a recursive copy does not go into its source. Throws ClientError otherwise.
+ * With a mistyped alias, `mc` copies to a folder of that name, and a backup seems to have worked.
+ */
 export function checkSides(from: PathOperand, to: PathOperand, isRecursive: boolean): void {
   if (from.kind === "local" && to.kind === "local") {
     throw new ClientError('neither source nor target begins with an alias; see "alias ls"');
@@ -81,7 +84,7 @@ export function checkSides(from: PathOperand, to: PathOperand, isRecursive: bool
   if (isRecursive && isInside(to, from)) throw new ClientError("one of the folders is inside of the other");
 }
 
-/** Whoever may only write cannot list. */
+/** Returns whether the target is a folder, or false for a caller who may write but not list. */
 async function isTargetFolder(target: PathOperand): Promise<boolean> {
   try {
     return await isFolder(target);
@@ -91,7 +94,10 @@ async function isTargetFolder(target: PathOperand): Promise<boolean> {
   }
 }
 
-/** A folder is copied with its name, and only its content if the operand ends with a slash. */
+/**
+ * Yields the files or objects that an operand names. A folder is copied with its name, and only its content if the
+ * operand ends with a slash.
+ */
 async function* sourcesOf(call: Call, operand: string, links: FolderLinks): AsyncGenerator<Source> {
   const place = asAsked(call, placeOf(call, operand));
   const single = await singleSource(place);

@@ -20,7 +20,7 @@ interface EventRule {
   readonly arn: string;
 }
 
-/** A rule that exists is not added again, with or without --ignore-existing. */
+/** Adds a notification rule to a bucket. A rule that exists is not added again, with or without --ignore-existing. */
 export async function addEvent(call: Call): Promise<void> {
   const place = bucketOf(call, call.operand(0));
   const wanted = ruleOfFlags(call);
@@ -43,7 +43,10 @@ export async function listEvents(call: Call): Promise<void> {
   }
 }
 
-/** Without flags it removes all rules of the ARN, and without an ARN all rules. */
+/**
+ * Removes notification rules from a bucket. Without flags it removes all rules of the ARN, and without an ARN all
+ * rules.
+ */
 export async function removeEvents(call: Call): Promise<void> {
   const place = bucketOf(call, call.operand(0));
   const wanted = ruleOfFlags(call);

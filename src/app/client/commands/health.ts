@@ -17,7 +17,10 @@ import { remotePlaceOf } from "../places.ts";
 const POLL_MS = 1_000;
 const ANSWER_MS = 5_000;
 
-/** Waits without a limit, as `mc` does: scripts rely on that, and a health check has a timeout of its own. */
+/**
+ * Polls the server until it is ready. Waits without a limit, as `mc` does: scripts rely on that, and a health check has
+ * a timeout of its own.
+ */
 export async function ready(call: Call): Promise<void> {
   const { server } = remotePlaceOf(call, call.operand(0));
   const { name } = server;
@@ -43,7 +46,7 @@ export async function ready(call: Call): Promise<void> {
   }
 }
 
-/** Goes on until it is interrupted, unless a flag ends it. It fails if the last request has failed. */
+/** Probes the server until the command is interrupted or a flag ends it. Fails if the last request has failed. */
 export async function ping(call: Call): Promise<void> {
   const { clock, signal } = call.shell;
   const { server } = remotePlaceOf(call, call.operand(0));
@@ -113,7 +116,10 @@ async function askHealth(
   return failures[0] as RemoteError;
 }
 
-/** `local`, unless it was set, is the server of this container: on its port, with or without TLS. No key is sent. */
+/**
+ * Returns an HTTP and an HTTPS client for the server of this container, which the alias `local` means unless it was
+ * set. The clients send no key.
+ */
 function clientsOfContainer({ shell }: Call): RemoteClient[] {
   const { env, clock } = shell;
   const file = readSettingFile("/proc/1/cmdline");

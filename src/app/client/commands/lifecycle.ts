@@ -70,7 +70,7 @@ function filterOf(call: Call, { key }: RemotePath): Fields {
   return elementsOf("And", conditions).length > 1 ? { And: conditions } : conditions;
 }
 
-/** Unlike the tags of `cp`, those of a rule are not percent-encoded in `mc`. */
+/** Parses `--tags` for a rule. Unlike the tags of `cp`, those of a rule are not percent-encoded in `mc`. */
 export function tagsOfRule(call: Call): { Key: string; Value: string }[] {
   const pairs = (call.text("tags") ?? "").split("&").filter(Boolean);
   return pairs.map((pair) => {
@@ -152,7 +152,7 @@ function elementsOf(parent: string, fields: Fields): XmlContent[] {
   });
 }
 
-/** Empty elements are left out. */
+/** Converts the children of an XML element to JSON fields. Empty elements are left out. */
 function fieldsOf(parent: XmlElement): Fields {
   const fields = new Map<string, unknown>();
   for (const child of parent.children) {

@@ -80,7 +80,7 @@ async function* localEntries(call: Call, place: LocalPath): AsyncGenerator<Entry
   else yield* call.has("recursive") ? walk(place, "follow") : await entriesIn(place.path, "follow");
 }
 
-/** Keys are relative to the last slash of the place. */
+/** Yields the entries to list from a server. Keys are relative to the last slash of the place. */
 async function* remoteEntries(call: Call, named: RemotePath): AsyncGenerator<Entry> {
   const isRecursive = call.has("recursive");
   if (named.bucket === "" && !isRecursive) {
@@ -107,7 +107,7 @@ async function* remoteEntries(call: Call, named: RemotePath): AsyncGenerator<Ent
   }
 }
 
-/** Versions are numbered from the oldest, which comes last. */
+/** Groups the versions of each key. Versions are numbered from the oldest, which comes last. */
 async function* byKey(entries: AsyncIterable<Entry>): AsyncGenerator<Entry[]> {
   const versions: Entry[] = [];
   for await (const entry of entries) {
@@ -137,7 +137,7 @@ async function show(call: Call, entry: Entry, url: string, versionOrdinal: numbe
   });
 }
 
-/** One word, such as `1.5KiB` or `67MiB`, because scripts count the columns. */
+/** Formats a size as one word, such as `1.5KiB` or `67MiB`, because scripts count the columns. */
 export function sizeText(bytes: number): string {
   const [number = "", unit] = bytesText(bytes).split(" ");
   return `${Number(number) < 10 ? number : Math.round(Number(number))}${unit}`;
@@ -153,7 +153,7 @@ export interface ObjectHead extends Pick<Entry, "key" | "size" | "modTimeMs"> {
   readonly headers: ReadonlyMap<string, string>;
 }
 
-/** Returns null if there is no such object. */
+/** Fetches the size, time and headers of an object, or returns null if there is no such object. */
 export async function headOf(place: RemotePath): Promise<ObjectHead | null> {
   const object = await pastObject(place);
   if (object === null) return null;
@@ -210,7 +210,7 @@ async function statObject(call: Call, { key, size, modTimeMs, headers }: ObjectH
   });
 }
 
-/** It asks only for what every user of the bucket may see. */
+/** Prints a bucket's name and location, which every user of the bucket may see. */
 async function statBucket(call: Call, { server, bucket }: RemotePath): Promise<void> {
   const { headers } = await server.call({ method: "HEAD", bucket });
   const location = headers.get("x-amz-bucket-region") || "us-east-1";

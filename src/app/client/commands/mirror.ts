@@ -151,7 +151,7 @@ class Mirror {
   }
 }
 
-/** Remembering the key itself would keep the text of its whole listing page in memory. */
+/** Hashes a key. Remembering the key itself would keep the text of its whole listing page in memory. */
 function digestOf(key: string): string {
   return Bun.hash(key).toString(36);
 }
@@ -197,7 +197,10 @@ async function* pairsOf(call: Call, from: PathOperand, to: PathOperand): AsyncGe
   }
 }
 
-/** A file behind a link in the target is not listed, and must not be replaced as if it were missing. */
+/**
+ * Looks up a local file that the listing has missed. A file behind a link in the target is not listed, and must not be
+ * replaced as if it were missing.
+ */
 async function unlistedFile(to: PathOperand, key: string): Promise<Entry | undefined> {
   if (to.kind === "remote") return undefined;
 
@@ -216,7 +219,10 @@ function firstOf(source: Entry | undefined, target: Entry | undefined): Pair | n
   return { key, source: source?.key === key ? source : undefined, target: target?.key === key ? target : undefined };
 }
 
-/** In a listing that is out of order, a key would seem to be missing. */
+/**
+ * Passes entries on, and throws ClientError unless they are sorted. In a listing that is out of order, a key would seem
+ * to be missing.
+ */
 async function* inOrder(entries: AsyncIterable<Entry> | Iterable<Entry>): AsyncGenerator<Entry, undefined> {
   let previous = "";
   for await (const entry of entries) {

@@ -66,7 +66,10 @@ class Move implements Transfer {
     await removeSource(from, before);
   }
 
-  /** Throws if two operands have a file or folder of the same name, as in `mv a/x b/x TARGET/`. */
+  /**
+   * Reserves a name at the target for one operand. Throws if two operands have a file or folder of the same name, as in
+   * `mv a/x b/x TARGET/`.
+   */
   private claimName(key: string, operand: string): void {
     const [name = ""] = key.split("/");
     const owner = this.owners.get(name) ?? operand;
@@ -75,7 +78,10 @@ class Move implements Transfer {
     this.owners.set(name, operand);
   }
 
-  /** Throws if the target is the source itself, or another source that may not have been copied yet. */
+  /**
+   * Checks that a move cannot overwrite a source. Throws if the target is the source itself, or another source that may
+   * not have been copied yet.
+   */
   private async checkTarget(to: RemotePath): Promise<void> {
     // A server that drops leading slashes would store `/a` and `a` as one object.
     if (to.key.startsWith("/")) throw new ClientError("not moved, because the new key would begin with a slash");
@@ -92,7 +98,10 @@ class Move implements Transfer {
     }
   }
 
-  /** A file system may ignore case and Unicode normalization, so that two keys lead to one file. */
+  /**
+   * Downloads an object durably, without replacing a file that this command has written. A file system may ignore case
+   * and Unicode normalization, so that two keys lead to one file.
+   */
   private async download(from: PathOperand, to: LocalPath, size: number): Promise<void> {
     using _ = await this.fileLocks.acquire(to.path.normalize().toUpperCase());
 
@@ -112,7 +121,10 @@ class Move implements Transfer {
   }
 }
 
-/** Returns null if nothing is there. Throws ClientError for a device or a pipe. */
+/**
+ * Returns the attributes that show whether a file or object has changed. Returns null if nothing is there. Throws
+ * ClientError for a device or a pipe.
+ */
 async function fingerprintOf(place: PathOperand): Promise<Fingerprint | null> {
   if (place.kind === "local") {
     const file = await statOf(place.path);

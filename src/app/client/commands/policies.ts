@@ -51,7 +51,7 @@ export async function detach(call: Call, provider: Provider = "builtin"): Promis
   await call.say(lines, { policiesDetached: policies, ...holder });
 }
 
-/** A change that is in effect already succeeds, so that a script can run again. */
+/** Attaches or detaches policies. A change that is in effect already succeeds, so that a script can run again. */
 async function change(call: Call, verb: "attach" | "detach", provider: Provider) {
   const holder = { user: call.text("user"), group: call.text("group") };
   if (call.texts("user").length + call.texts("group").length !== 1) throw new UsageError("give one --user or --group");

@@ -108,7 +108,7 @@ async function updateTarget(call: Call, { bucket }: RemotePath, arn: string): Pr
   await new AdminApi(call).sendSealed("PUT", "set-remote-target", { bucket, update: "true", ...named }, target);
 }
 
-/** Also removes the targets that only these rules have named. */
+/** Removes one replication rule or all rules, and the targets that only these rules have named. */
 export async function remove(call: Call): Promise<void> {
   const id = call.text("id") ?? "";
   const all = call.has("all");
@@ -211,7 +211,7 @@ function switchesOf(list: string): XmlContent[] {
   });
 }
 
-/** --tags replaces the earlier ones. */
+/** Builds a rule's Filter element. `--tags` replaces the `earlier` tags. */
 function filterOf(call: Call, prefix: string, earlier: ReturnType<typeof tagsOfRule> = []): XmlContent {
   const tags = call.text("tags") === undefined ? earlier : tagsOfRule(call);
   const conditions = tags.map(({ Key, Value }) => tagElement(Key, Value));

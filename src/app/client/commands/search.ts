@@ -53,7 +53,10 @@ function filterOf(call: Call): (entry: Entry) => boolean {
   };
 }
 
-/** The end of an object's name says what its format is. The first line of a CSV file names the columns. */
+/**
+ * Runs an S3 Select query on each operand. The end of an object's name says what its format is. The first line of a CSV
+ * file names the columns.
+ */
 export async function sql(call: Call): Promise<void> {
   await call.forEachOperand(async (operand) => {
     const { server, bucket, key } = placeInBucket(call, operand);
@@ -119,7 +122,10 @@ function damaged(): ClientError {
   return new ClientError("the result is damaged");
 }
 
-/** A header is the length of its name (1 byte), the name, a type (1), the length of its value (2), and the value. */
+/**
+ * Parses the headers of an event stream message. A header is the length of its name (1 byte), the name, a type (1), the
+ * length of its value (2), and the value.
+ */
 function headersIn(bytes: Buffer): Map<string, string> {
   const headers = new Map<string, string>();
   for (let at = 0; at < bytes.length; ) {

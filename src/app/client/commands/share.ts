@@ -23,7 +23,10 @@ import { headOf } from "./list.ts";
 const VALID_MS_MAX = 7 * 86_400_000;
 const ALGORITHM = "AWS4-HMAC-SHA256";
 
-/** As with `mc`, the link to a single object names its version, so a later upload does not change what it shows. */
+/**
+ * Prints presigned download URLs. As with `mc`, the link to a single object names its version, so a later upload does
+ * not change what it shows.
+ */
 export async function shareDownload(call: Call): Promise<void> {
   const validMs = validityMs(call);
   const share = (place: RemotePath): Promise<void> => show(call, place, presigned(place, validMs), validMs);
@@ -75,7 +78,7 @@ export async function shareUpload(call: Call): Promise<void> {
   });
 }
 
-/** In a value of -F, curl gives `@`, `<` and `;` a meaning. */
+/** Formats a form field as an argument of curl. In a value of -F, curl gives `@`, `<` and `;` a meaning. */
 function curlField(name: string, value: string): string {
   if (/^[\w/+=.-]*$/.test(value)) return `-F ${name}=${value}`;
   return `--form-string '${name}=${value.replaceAll("'", "'\\''")}'`;

@@ -65,7 +65,10 @@ export async function remove(call: Call): Promise<void> {
   await report(call, await new AdminApi(call).send("PUT", "site-replication/remove", VERSION, body));
 }
 
-/** The server responds with 200 also if the change has reached only some sites. */
+/**
+ * Prints the result of a change, and any partial failure. The server responds with 200 also if the change has reached
+ * only some sites.
+ */
 async function report(call: Call, response: WholeResponse): Promise<void> {
   const result = parsed<"PUT site-replication/add">(response);
   await call.say(result.status, result);
@@ -119,7 +122,7 @@ function statusLines(found: SiteStatus): string[] {
   return lines;
 }
 
-/** A row has fields such as `HasBucket` and `TagMismatch`. */
+/** Describes the differences in a status row. A row has fields such as `HasBucket` and `TagMismatch`. */
 function differencesIn(row: Fields): string[] {
   const exists = ["HasBucket", "HasUser", "HasGroup", "HasPolicy", "HasILMExpiryRules"].every(
     (name) => row[name] !== false,
@@ -152,7 +155,7 @@ export async function resyncStatus(call: Call): Promise<void> {
   }
 }
 
-/** The second operand is the name of a site, or an alias of it. */
+/** Finds the site that the second operand names, by the site's name or by an alias. */
 async function peerOf(call: Call): Promise<Site> {
   const { sites = [] } = await infoOf(call);
   const named = sites.find(({ name }) => name === call.operand(1));

@@ -75,7 +75,7 @@ export async function info(call: Call): Promise<void> {
   await call.say(lines, { tiers });
 }
 
-/** Waits until the copy is on the drives. */
+/** Restores a version from its tier, and waits until the copy is on the drives. */
 export async function restore(call: Call): Promise<void> {
   const place = asAsked(call, placeInBucket(call, call.operand(0)));
   const { server, bucket, key, versionId } = place;

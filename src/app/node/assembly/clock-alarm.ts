@@ -74,7 +74,10 @@ export class ClockAlarm {
     this.isRaised = matters;
   }
 
-  /** A bucket whose settings cannot be read may have rules. Throws QuorumError. */
+  /**
+   * Returns whether any bucket has object lock or lifecycle rules. A bucket whose settings cannot be read may have
+   * rules. Throws QuorumError if the buckets cannot be listed.
+   */
   private async dependsOnTime(): Promise<boolean> {
     for await (const { settings } of this.node.objects.buckets.list()) {
       if (settings === null || hasObjectLock(settings)) return true;

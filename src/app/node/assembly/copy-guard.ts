@@ -29,13 +29,19 @@ const UNSTABLE_INODES = /^(?:fuse|virtiofs|fakeowner|9p|vboxsf|cifs|smb|vfat|exf
 export class CopyGuard {
   private isCopy = false;
 
-  /** `slots`: those of the whole node, because a process may own no drive, and all must come to the same verdict. */
+  /**
+   * Creates the guard. `slots` are the slots of the whole node, because a process may own no drive, and all processes
+   * must reach the same verdict.
+   */
   constructor(
     private readonly options: Pick<ServerOptions, "readOnly" | "acceptCopy">,
     private readonly slots: readonly DriveSlot[],
   ) {}
 
-  /** A refused request fails with a retryable error, so its queue keeps it. */
+  /**
+   * Wraps a transport so that it refuses the requests that this store must not send. A refused request fails with a
+   * retryable error, so its queue keeps it.
+   */
   guard(transport: Transport): Transport {
     return (request) => {
       const refusal = this.refusal(request);
@@ -49,7 +55,10 @@ export class CopyGuard {
     return new RemoteError("HeldBack", `this store is a copy, and deletes nothing elsewhere. ${CONFIRM}`);
   }
 
-  /** Call it when the features are open, and before they work. */
+  /**
+   * Finds out whether the store is a copy of another, and otherwise records where its drives are. Call it when the
+   * features are open, and before they work.
+   */
   async check(objects: ObjectContext, log: Log): Promise<void> {
     if (this.options.readOnly) return;
 
@@ -77,12 +86,15 @@ export class CopyGuard {
   }
 }
 
-/** The probe of a replication target and the abort of an upload also use DELETE, but remove no object. */
+/**
+ * Returns whether a request deletes an object. The probe of a replication target and the abort of an upload also use
+ * DELETE, but remove no object.
+ */
 function deletesData({ method, target, headers }: TransportRequest): boolean {
   return method === "DELETE" && headers[REPLICATION_CHECK] === undefined && !/[?&]uploadId=/.test(target);
 }
 
-/** Null: the drive cannot be read. */
+/** Returns the recorded and the current location of a drive, or null if the drive cannot be read. */
 async function placeOf(slot: DriveSlot): Promise<{ slot: DriveSlot; before: string | null; now: string } | null> {
   const note = await (slot.remote ?? slot.guard).maintenance.readNote(NOTE);
   if (!note.ok) return null;
@@ -95,7 +107,7 @@ async function placeOf(slot: DriveSlot): Promise<{ slot: DriveSlot; before: stri
   return { slot, before, now: `${stableInode} ${driveOf(slot.path)}\n` };
 }
 
-/** True also if that cannot be read. */
+/** Returns whether the store has tiers, other sites or replication rules, or true if that cannot be read. */
 async function reachesOutside({ hooks, buckets }: ObjectContext): Promise<boolean> {
   if (hooks.tiers.mayExist || hooks.hasOtherSites()) return true;
 

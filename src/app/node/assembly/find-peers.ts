@@ -18,8 +18,9 @@ import { PeerNodes } from "../store/peer-nodes.ts";
 import { wantedPools } from "../store/store-shape.ts";
 
 /**
- * Returns null if this process owns all drives. `connected` is called when a peer connects or starts serving more
- * drives. Throws EndpointsError if the URL scheme and the TLS setup differ.
+ * Creates the PeerNodes through which this process reaches other nodes and processes. Returns null if this process owns
+ * all drives. `connected` is called when a peer connects or starts serving more drives. Throws EndpointsError if the
+ * URL scheme and the TLS setup differ.
  */
 export async function peerNodesOf(
   options: ServerOptions,
@@ -74,7 +75,7 @@ function ownProcesses(place: WorkerPosition): OwnProcesses {
   return { index, ports, group, keys: [{ bytes: groupSecret(place, "handshake"), isOfRoot: false }] };
 }
 
-/** A single node with several processes is a cluster of one host. */
+/** Describes a single node with several processes as a cluster of one host. */
 function singleNode({ address }: ServerOptions, { runtime, certificates }: Facilities): NodeEndpoints {
   const host = { name: `${reachableHost(address)}:${address.port}`, ...address };
   return { isTls: certificates !== null, hosts: [host], hostOf: () => host, pathOf: runtime.absolute };

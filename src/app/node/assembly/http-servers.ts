@@ -29,7 +29,7 @@ export class HttpServers {
     this.sendBulk = threadSender(facilities.threads.codec, facilities.threads.native);
   }
 
-  /** Throws HttpError CannotListen. */
+  /** Starts an HTTP server. Throws HttpError with CannotListen if the address cannot be bound. */
   listen(on: Listening): RunningServer {
     const { options } = this;
     const { clock, log, threads, certificates, budget, gatewayToken, turns, stops } = this.facilities;

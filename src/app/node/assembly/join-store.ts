@@ -61,7 +61,10 @@ export async function joinStore(
   return { joined: { store, peerNodes, scheme, port }, listener, inEffect };
 }
 
-/** For a node with several processes. SpellingGuard would see only the writes of the process that owns the drive. */
+/**
+ * Refuses case-insensitive drives on a node with several processes, by throwing EndpointsError. SpellingGuard would see
+ * only the writes of the process that owns the drive.
+ */
 function requireCaseSensitive({ sets }: OpenedStore): void {
   const slot = sets.flatMap(({ slots }) => slots).find(({ drive }) => drive?.spellings != null);
   if (slot === undefined) return;

@@ -72,7 +72,10 @@ export function openMetrics(options: ServerOptions, facilities: Facilities, meas
   return metrics;
 }
 
-/** In a worker, the metrics are those of all workers, and the others can ask for this one's metrics and readiness. */
+/**
+ * Creates the registry of metrics. In a worker, the metrics are those of all workers, and the others can ask for this
+ * one's metrics and readiness.
+ */
 function newMetrics({ address }: ServerOptions, { runtime }: Facilities, { readiness }: Maintenance): Metrics {
   const server = `${reachableHost(address)}:${address.port}`;
   if (runtime.worker === undefined) return new Metrics({ server });

@@ -2,7 +2,7 @@
 import { retiredPeers } from "#base/core/peers.ts";
 import type { AssembledStore } from "../store/assemble-store.ts";
 
-/** Call before requests are served. */
+/** Takes over the hints of peers that no longer exist. Call before requests are served. */
 export async function adoptRetiredHints({ sets, peers }: Pick<AssembledStore, "sets" | "peers">): Promise<void> {
   const adoptions = sets.map(async ({ hintStore }) => {
     const found: number[] = [];

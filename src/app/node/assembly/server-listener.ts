@@ -28,7 +28,10 @@ export interface ServerListener {
   open(handler: HttpHandler, requestsCertificates: boolean): RunningServer;
 }
 
-/** From now on peers are accepted. Throws HttpError CannotListen. */
+/**
+ * Returns the listener that suits this process, and begins to accept peers. Throws HttpError with CannotListen if the
+ * address cannot be bound.
+ */
 export function serverListenerOf(
   { address }: ServerOptions,
   facilities: Facilities,
@@ -44,7 +47,10 @@ export function serverListenerOf(
   return clusterListener(address, facilities, peerNodes, servers);
 }
 
-/** For a process that owns all drives. Clients wait in the queue of the socket until the store is open. */
+/**
+ * Returns the listener for a process that owns all drives. Clients wait in the queue of the socket until the store is
+ * open.
+ */
 function soleListener(address: ListenAddress, { threads, stops }: Facilities, servers: HttpServers): ServerListener {
   /** Null again once a server has taken it over. */
   let unserved: ListeningSocket | null = null;
@@ -65,7 +71,7 @@ function soleListener(address: ListenAddress, { threads, stops }: Facilities, se
   };
 }
 
-/** For a worker of a single node. Its clients wait in the queue of the inherited socket. */
+/** Returns the listener for a worker of a single node. Its clients wait in the queue of the inherited socket. */
 function workerListener({ host, port }: ListenAddress, servers: HttpServers): ServerListener {
   return {
     bind: () => port,
@@ -74,7 +80,7 @@ function workerListener({ host, port }: ListenAddress, servers: HttpServers): Se
   };
 }
 
-/** For a process of a cluster. It listens at once, and refuses clients until the store is open. */
+/** Returns the listener for a process of a cluster. It listens at once, and refuses clients until the store is open. */
 function clusterListener(
   { host, port }: ListenAddress,
   { runtime, clock }: Facilities,

@@ -17,8 +17,9 @@ export class StartupGate {
   private readonly opened = Promise.withResolvers<void>();
 
   /**
-   * `refusesWrites` returns the reason why the node currently rejects writes, or null if it accepts them. With a
-   * `clock`, requests wait a while for the gate to open: other processes on the same port may be serving already.
+   * Creates a closed gate. `refusesWrites` returns the reason why the node currently rejects writes, or null if it
+   * accepts them. With a `clock`, requests wait a while for the gate to open: other processes on the same port may be
+   * serving already.
    */
   constructor(
     private readonly refusesWrites: () => string | null,

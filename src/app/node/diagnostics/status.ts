@@ -12,7 +12,7 @@ import type { HealJobs } from "#store/heal/heal-jobs.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
 import type { BuiltNode } from "../assembly/build-node.ts";
 
-/** From now on the peers can ask for this node's samples. */
+/** Creates the status collector. From now on the peers can ask for this node's samples. */
 export function openStatus(node: BuiltNode, replicator: Replicator, findings: Samplers["findings"]): StatusCollector {
   const { clock, maintenance } = node;
   return new StatusCollector({

@@ -46,7 +46,10 @@ export interface Facilities {
   readonly stops: Stops;
 }
 
-/** Throws an OperatingError for an invalid setting. */
+/**
+ * Opens the parts of a node that depend only on the settings, such as the log, the certificates, the codec and the KMS.
+ * Throws an OperatingError for an invalid setting.
+ */
 export async function openFacilities(options: ServerOptions, given: Runtime, stops: Stops): Promise<Facilities> {
   const { clock, rng } = given;
   const observers = new Observers(clock);
@@ -84,7 +87,10 @@ export async function openFacilities(options: ServerOptions, given: Runtime, sto
   };
 }
 
-/** The workers of a node share the token: one of them runs SFTP or a batch job, but any may get its requests. */
+/**
+ * Returns the token that marks the node's own requests to its S3 port. The workers of a node share the token: one of
+ * them runs SFTP or a batch job, but any may get its requests.
+ */
 function gatewayTokenOf({ worker, rng }: Runtime): string {
   const token = worker === undefined ? rng.fill(new Uint8Array(32)) : groupSecret(worker.place, "gateway");
   return token.toHex();

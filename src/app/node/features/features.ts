@@ -43,7 +43,10 @@ export interface Features {
   readonly alerts: Alerts;
 }
 
-/** The commit hooks run in this order too. Throws SettingsError for an invalid variable, KmsError for a wrong key. */
+/**
+ * Opens all features, in the order in which their commit hooks run. Throws SettingsError for an invalid variable,
+ * KmsError for a wrong key.
+ */
 export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES): Promise<Features> {
   const { options } = node;
   const budget = node.store.queueBudget;

@@ -110,7 +110,10 @@ export class KeyRotation implements KeyScans {
   }
 }
 
-/** The server's account at KES or Vault does not need the permission to list keys. */
+/**
+ * Turns a denied listing of keys into an empty list. The server's account at KES or Vault does not need the permission
+ * to list keys.
+ */
 function noneIfDenied(error: unknown): string[] {
   if (error instanceof KmsError && error.code === "AccessDenied") return [];
   throw error;

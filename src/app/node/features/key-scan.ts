@@ -34,7 +34,7 @@ export class KeyScan {
   readonly uses = new Map<string, KeyUses>();
   readonly progress: KeyScanProgress = { objects: 0, moved: 0, failures: 0, lastFailure: "" };
 
-  /** `retiredKey`: the master key from which to move data, or null for a scan that changes nothing. */
+  /** Prepares a scan. `retiredKey` is the master key from which to move data, or null to change nothing. */
   constructor(
     private readonly node: { readonly pools: Pools; readonly objects: ObjectContext },
     private readonly signal: AbortSignal,

@@ -59,7 +59,10 @@ export class MasterKeys {
     this.dropped = new DroppedKeys(node);
   }
 
-  /** Call it before anything is sealed. Throws KmsError if a key is not the one that the drives know. */
+  /**
+   * Checks the configured master keys against the drives. Call it before anything is sealed. Throws KmsError if a key
+   * is not the one that the drives know.
+   */
   static async open(node: BuiltNode): Promise<MasterKeys> {
     const { kms } = node.objects.transforms;
     const keys = new MasterKeys(node, kms, kms?.kind === "builtin" ? await kms.listKeys("") : []);
@@ -175,7 +178,10 @@ export class MasterKeys {
     return fresh.length === 0 ? known : await this.record(fresh, known);
   }
 
-  /** A key that is given again can get new data, so earlier scans no longer count. */
+  /**
+   * Clears the retired or dropped mark of keys that are in use again. A key that is given again can get new data, so
+   * earlier scans no longer count.
+   */
   private async reinstate(known: readonly KeyRecord[]): Promise<void> {
     for (const { name, isRetired, droppedBy } of known) {
       const isBack = droppedBy !== undefined && this.names.includes(name);
@@ -215,8 +221,9 @@ export class MasterKeys {
   }
 
   /**
-   * A MinIO that got its key later has sealed only objects with it. False if it opens none of a sample of them. The
-   * sample is what can be read in SAMPLE.ms: without an index, the first page of a large bucket may take minutes.
+   * Tries a master key on a sample of objects, and returns false if it opens none of those that name it. A MinIO that
+   * got its key later has sealed only objects with the key. The sample is what can be read in SAMPLE.ms: without an
+   * index, the first page of a large bucket may take minutes.
    */
   private async suitsObjects(name: string): Promise<boolean> {
     const abort = new AbortController();
@@ -244,7 +251,10 @@ export class MasterKeys {
     }
   }
 
-  /** Null: the object says nothing about the master key of this name. */
+  /**
+   * Returns whether the named master key decrypts an object's key, or null if the object is unreadable or does not use
+   * that master key.
+   */
   private async opensObject(name: string, place: KeyBinding): Promise<boolean | null> {
     const { pools, objects } = this.node;
     const metaSys = (await pools.readVersion(place.bucket, place.key).catch(nullIfUnreadable))?.metaSys;
@@ -257,7 +267,7 @@ export class MasterKeys {
     return await isUnsealed(openObjectKey(objects.transforms, place, metaSys, null).then((key) => key.fill(0)));
   }
 
-  /** False if the document needs a master key that this server does not have. */
+  /** Returns whether this server has the master key that the document needs, if it needs any. */
   private async canOpen(path: string): Promise<boolean> {
     try {
       await this.node.documents.read(path);
@@ -323,7 +333,7 @@ export class MasterKeys {
     return buckets;
   }
 
-  /** The original stays if another node has replaced it meanwhile. */
+  /** Moves a document into `folder`. The original stays if another node has replaced it meanwhile. */
   private async moveAside(folder: string, path: string, stored: Uint8Array): Promise<void> {
     const { pools } = this.node;
     await pools.writeDocument(`${folder}/${path}`, stored);
@@ -338,7 +348,7 @@ function nullIfUnreadable(error: unknown): null {
   throw error;
 }
 
-/** False if `opening` needs a master key that this server does not have. */
+/** Awaits `opening`, and returns false if it needs a master key that this server does not have. */
 async function isUnsealed(opening: Promise<unknown>): Promise<boolean> {
   try {
     await opening;

@@ -89,7 +89,7 @@ export class ConsoleListener {
     return (exchange) => (this.isBrowserAtRoot(exchange.request) ? redirect(exchange) : handler(exchange));
   }
 
-  /** Null if no process of the node serves the console. */
+  /** The console's port, or null if no process of the node serves the console. */
   private get port(): number | null {
     return this.http?.port ?? this.deps.worker?.supervisor.consolePort ?? null;
   }

@@ -22,7 +22,7 @@ export interface OpenedPorts {
   readonly inspectCertificates: () => void;
 }
 
-/** Throws HttpError CannotListen. */
+/** Begins to serve the S3 port and the console. Throws HttpError with CannotListen if it cannot listen. */
 export function openPorts(node: BuiltNode, { identities, config }: Features, ports: PortOptions): OpenedPorts {
   const { handler, endpoints, listener, servers } = ports;
   const { transforms } = node.objects;
@@ -51,7 +51,7 @@ export function openPorts(node: BuiltNode, { identities, config }: Features, por
   return { consoleUrl: webConsole.url, inspectCertificates: () => watch?.pollNow() };
 }
 
-/** Returns null if the server speaks plain HTTP. */
+/** Starts to watch for renewed certificates. Returns null if the server speaks plain HTTP. */
 function watchCertificates(node: BuiltNode, servers: HttpServers): CertificateWatch | null {
   const { clock, log, loops } = node;
   const folder = node.facilities.certificates;

@@ -83,7 +83,7 @@ async function metricsResponse(
   return text(200, await metrics.renderV3(selection, /(?:^|&)list(?:$|[=&])/.test(rawQuery)));
 }
 
-/** `isLeaving`: the probe checks whether this node can be stopped safely. */
+/** Answers a health probe. With `isLeaving`, the probe checks whether this node can be stopped safely. */
 async function health(what: string, isLeaving: boolean, deps: HealthDeps): Promise<ProbeResult> {
   if (what === "live") return { status: 200, headers: [] };
 

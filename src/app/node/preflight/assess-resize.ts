@@ -41,7 +41,7 @@ export interface Assessment {
   readonly deleteBytes: number | null;
 }
 
-/** The set size of a source is taken from its drives. */
+/** Returns the pools before and after a resize. The set size of a source is taken from its drives. */
 export function askedResizeOf({ layouts }: StoreShape, view: NodeView): AskedResize {
   const pools = layouts.map((layout) => {
     const endpoints = layout.endpoints.map(driveOf);
@@ -54,8 +54,8 @@ export function askedResizeOf({ layouts }: StoreShape, view: NodeView): AskedRes
 }
 
 /**
- * True if this node has been started for the resize before. Nothing may keep it down then, for the other nodes and the
- * objects that have moved depend on it.
+ * Returns whether this node has been started for the resize before. Nothing may keep it down then, for the other nodes
+ * and the objects that have moved depend on it.
  */
 export function hasBegun({ layouts, note }: StoreShape, view: NodeView): boolean {
   const own = layouts.flatMap(({ endpoints }) => endpoints).flatMap((endpoint) => ownDriveAt(endpoint, view) ?? []);
@@ -74,7 +74,10 @@ export function hasBegun({ layouts, note }: StoreShape, view: NodeView): boolean
   return added.every((pool) => formattedOf(pool, view).some((drive) => isThere(pool, drive)));
 }
 
-/** New drives that are not there yet are taken to be like the others, so that a plan has figures before a purchase. */
+/**
+ * Finds the obstacles to a resize, and estimates the data to move and the room for it. New drives that are not there
+ * yet are taken to be like the others, so that a plan has figures before a purchase.
+ */
 export function assessResize(resize: AskedResize): Assessment {
   const { before, after, view } = resize;
   const ofOld = before.flatMap((pool) => oldPoolObstacles(pool, view));
@@ -99,7 +102,7 @@ export function assessResize(resize: AskedResize): Assessment {
   return { obstacles: obstacles.length > 0 ? obstacles : ofRoom, moved, room, deleteBytes };
 }
 
-/** In bytes. */
+/** Returns the size of a drive's ballast in bytes. */
 function ballastOn({ path, totalBytes }: SizedDrive): number {
   return ballastShareOf(driveFiles.names(reserveDirectory(path))) * ballastBytesFor(totalBytes);
 }
@@ -165,7 +168,10 @@ function isInPlace({ endpoints }: PoolLayout, { position, format }: Formatted): 
   return format.sets.flat().length === endpoints.length && positionOf(format, format.driveId) === position;
 }
 
-/** A dead or empty drive is no obstacle: it may be the reason for the resize. */
+/**
+ * Describes how an old pool's drives contradict its argument. A dead or empty drive is no obstacle: it may be the
+ * reason for the resize.
+ */
 function oldPoolObstacles(pool: PoolLayout, view: NodeView): string[] {
   const { argument, endpoints } = pool;
   const formatted = formattedOf(pool, view);
@@ -215,7 +221,10 @@ function newPoolObstacles(pool: PoolLayout, { before, view }: AskedResize): stri
   });
 }
 
-/** `deploymentId`: null if this node has none of the old drives. */
+/**
+ * Returns why a formatted drive cannot join the pool, or null if it can. `deploymentId` is null if this node has none
+ * of the old drives.
+ */
 function whyNotTaken(pool: PoolLayout, drive: Formatted, deploymentId: string | null): string | null {
   const { format } = drive;
   if (deploymentId !== null && format.deploymentId !== deploymentId) {

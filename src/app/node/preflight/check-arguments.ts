@@ -29,7 +29,10 @@ export const GUESS_NOTE =
   "The old argument is a guess from this node's drives. Compare it with the one that the store was started with: " +
   "all nodes must spell it alike";
 
-/** Throws StartError. */
+/**
+ * Compares the arguments with this node's drives. Throws StartError if the arguments have changed without a resize, or
+ * if the requested resize is not possible.
+ */
 export async function checkArguments(
   options: ServerOptions,
   endpoints: readonly string[],
@@ -64,7 +67,10 @@ function whyChanged(endpoints: readonly string[], shape: StoreShape, view: NodeV
   ];
 }
 
-/** For the old arguments of a resize that has ended, such as those of a unit file that was rolled back. */
+/**
+ * Explains a start with the old arguments of a finished resize, for example from a unit file that was rolled back.
+ * Returns null in any other situation.
+ */
 export function whyFreed({ drives }: NodeView): string[] | null {
   const all = [...drives.values()];
   const freed = all.filter(({ isFreed }) => isFreed).map(({ root }) => root.path);

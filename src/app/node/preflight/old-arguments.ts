@@ -59,7 +59,7 @@ export function firstChanged(drives: readonly FormattedDrive[], by: Inference): 
   return drives.find((drive) => isTelling(drive) && !unchanged.has(drive.layout)) ?? null;
 }
 
-/** Null: no argument was found that puts these drives at their positions. */
+/** Reconstructs the arguments that put these drives at their positions, or returns null if none are found. */
 export function oldArgumentsOf(drives: readonly FormattedDrive[], by: Inference): OldArguments | null {
   const pools = poolsOf(drives);
   if (pools.length === 0) return null;

@@ -46,7 +46,7 @@ export interface SurveyDeps {
   readonly owners?: Pick<DriveOwners, "isUnresponsive">;
 }
 
-/** On a single node the name of the host is "". */
+/** Returns the functions that give an endpoint's host and path. On a single node the name of the host is "". */
 export function drivePlacesOf(
   layouts: readonly PoolLayout[],
   port: number,

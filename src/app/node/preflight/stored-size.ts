@@ -25,7 +25,10 @@ interface Count {
   readonly versions: number;
 }
 
-/** `sets`: this node's formatted drives of each set. Sets without one are taken to be like the others. */
+/**
+ * Estimates how much a pool stores. `sets` has this node's formatted drives of each set. Sets without a local drive are
+ * assumed to be like the others.
+ */
 export function storedSizeOf(sets: readonly (readonly SizedDrive[])[], dataShards: number): StoredSize {
   const own = sets.filter((set) => set.length > 0);
   const overAllSets = (amounts: readonly number[]): number =>
@@ -48,7 +51,10 @@ export function storedSizeOf(sets: readonly (readonly SizedDrive[])[], dataShard
   return { dataBytes: Math.min(bytes, usedBytes - dataShards * overheadBytes), overheadBytes, versions };
 }
 
-/** MinIO's drives have no key index, and that of a running server lags, which matters only in a small store. */
+/**
+ * Counts the versions and bytes on a drive, by its key index or by a walk. MinIO's drives have no key index, and that
+ * of a running server lags, which matters only in a small store.
+ */
 function countOn(path: string, dataShards: number): Count | null {
   const index = peekSums(indexPath(path));
   if (index?.notes.get(COMPLETE) !== "yes") return walk(path, dataShards);

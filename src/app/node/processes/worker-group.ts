@@ -102,7 +102,7 @@ export class WorkerGroup implements RunningSherd {
     for (const worker of this.workers.values()) worker.send({ kind: "certificates" });
   }
 
-  /** Each worker can look only at its own drives. */
+  /** Combines the workers' views of the store. Each worker can look only at its own drives. */
   describe(): Promise<ServedStore> {
     const rootDrives = this.seen.flatMap((store) => store.rootDrives);
     const best = this.seen.toSorted((a, b) => a.offlineDrives - b.offlineDrives)[0];

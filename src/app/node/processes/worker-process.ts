@@ -32,7 +32,7 @@ export class WorkerProcess {
   private misses = 0;
   private cancelWatchdog: () => void = () => undefined;
 
-  /** `descriptors` are inherited, in the order of INHERITED. */
+  /** Starts a worker process. `descriptors` are inherited, in the order of INHERITED. */
   constructor(
     assignment: Assignment,
     descriptors: readonly number[],

@@ -85,7 +85,10 @@ export class OutageRecovery {
     return this.options.clock.elapsedMs() - this.caughtUpMs < HANDOVER_MS ? "done" : "none";
   }
 
-  /** Called when a peer or a drive is back. If it is the first peer to reconnect, this node was the one cut off. */
+  /**
+   * Begins a recovery when a peer or a drive is back. If it is the first peer to reconnect, this node was the one cut
+   * off.
+   */
   driveReturned(): void {
     const unused = this.options.reports.unusedNodes();
     const nodes = onOtherNodes(this.options.peers).filter(
@@ -94,7 +97,10 @@ export class OutageRecovery {
     this.begin(2 * nodes.filter(({ isConnected }) => isConnected).length <= nodes.length);
   }
 
-  /** Called when this process resumes after a pause. Its connections may have survived, so nothing reconnects. */
+  /**
+   * Begins a recovery when this process resumes after a pause. Its connections may have survived, so nothing
+   * reconnects.
+   */
   resumed(): void {
     this.begin(true);
   }
@@ -232,7 +238,7 @@ function laggingDrives({ set, slots }: ManagedSet, survey: HealSurvey, cutoffMs:
   });
 }
 
-/** False for a drive that has failed or is full. Readiness does not wait for it. */
+/** Returns whether a drive can catch up. A failed or full drive cannot, so readiness does not wait for it. */
 export function canCatchUp({ guard, drive }: ManagedSet["slots"][number], nowMs: number): boolean {
   return isOnline(guard) && nowMs - guard.noSpaceMs > FULL_MS && !drive?.writeFailure;
 }

@@ -55,7 +55,9 @@ export class Readiness {
     });
   }
 
-  /** The waits count from here, so that a slow load of the identities does not use them up. */
+  /**
+   * Starts to track readiness. The waits count from here, so that a slow load of the identities does not use them up.
+   */
   start(): void {
     const nowMs = this.options.clock.elapsedMs();
     this.startedMs = nowMs;
@@ -72,17 +74,22 @@ export class Readiness {
     await this.loop.stop();
   }
 
-  /** Called when a peer or a drive is back. For all that this node knows, it was the one that was offline. */
+  /**
+   * Begins a recovery when a peer or a drive is back. For all that this node knows, it was the one that was offline.
+   */
   driveReturned(): void {
     if (this.isReady && this.options.isShared) this.recovery.driveReturned();
   }
 
-  /** Called when this process resumes after a pause. */
+  /** Begins a recovery when this process resumes after a pause. */
   resumed(): void {
     if (this.options.isShared) this.recovery.resumed();
   }
 
-  /** Called for each probe that reports on the peers. It does not wait for them, so their states must be recent. */
+  /**
+   * Keeps the peers' states recent. Call it for each probe that reports on the peers, because a probe does not wait for
+   * them.
+   */
   probed(): void {
     this.options.peers.watch?.();
   }

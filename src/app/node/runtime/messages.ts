@@ -83,7 +83,7 @@ export class PendingRequests {
   private readonly waiting = new Map<number, (value: unknown) => void>();
   private lastId = 0;
 
-  /** `send` gets the id of the request. Resolves with the response. */
+  /** Registers a request, passes its id to `send`, and resolves with the response. */
   open(send: (id: number) => void): Promise<unknown> {
     const { promise, resolve } = Promise.withResolvers<unknown>();
     this.lastId++;

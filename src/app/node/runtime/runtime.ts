@@ -39,7 +39,7 @@ export interface Runtime {
   readonly worker?: WorkerRole | undefined;
 }
 
-/** True also if the node has only one process. The first one logs what concerns the whole node. */
+/** Returns whether this is the node's first or only process, which logs what concerns the whole node. */
 export function isFirstProcess({ worker }: Pick<Runtime, "worker">): boolean {
   return (worker?.place.index ?? 0) === 0;
 }

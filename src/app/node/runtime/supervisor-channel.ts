@@ -59,7 +59,7 @@ export class SupervisorChannel {
     this.parent.send(message);
   }
 
-  /** `respond` gives this worker's part of the queries for all workers. Until then its part is null. */
+  /** Registers the function that gives this worker's part of a query to all workers. Until then the part is null. */
   respondWith(respond: Respond): void {
     assert(this.respond === null, "a worker runs one server");
     this.respond = respond;

@@ -76,7 +76,10 @@ export interface AssembledStore {
   drives(): readonly LocalDrive[];
   /** Applies the commit logs to the drives' trees. Returns a message for each failure. */
   flush(): Promise<readonly string[]>;
-  /** `beforeDrives` is awaited after the last write to any drive, and before the local ones are closed. */
+  /**
+   * Closes the store. `beforeDrives` is awaited after the last write to any drive, and before the local ones are
+   * closed.
+   */
   close(beforeDrives?: () => Promise<void>): Promise<void>;
   /** Does the last renames if a resize has ended. Call it after `close`, while the drives are still locked. */
   makeDrivesPlain(): Promise<void>;
@@ -265,8 +268,9 @@ async function startDocuments(
 }
 
 /**
- * A node that has drives only in new pools does not serve until they are open: the nodes that have not been restarted
- * yet refuse it, so its requests could fail. At the very first start all pools are awaited.
+ * Waits for new pools to open, if this node needs them. A node that has drives only in new pools does not serve until
+ * they are open: the nodes that have not been restarted yet refuse it, so its requests could fail. At the very first
+ * start all pools are awaited.
  */
 async function awaitOwnPools(
   { pools, sets, isFirstStart }: OpenedPools,
@@ -287,7 +291,10 @@ function warnAboutUnclosed(endpoints: readonly string[], log: Log): void {
   }
 }
 
-/** MinIO would not see what a commit log still holds, and a later replay could bring back what MinIO has deleted. */
+/**
+ * Logs each local drive whose commit log may still have writes. MinIO would not see what a commit log still holds, and
+ * a later replay could bring back what MinIO has deleted.
+ */
 function warnAboutUnflushed(slots: readonly DriveSlot[], log: Log): void {
   for (const { remote, drive, endpoint } of slots) {
     if (remote !== null || drive?.isFlushed === true) continue;

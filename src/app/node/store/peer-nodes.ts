@@ -84,7 +84,10 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     return this.options.spareBuffers;
   }
 
-  /** Resolves once this node knows which drives are local. */
+  /**
+   * Resolves once this node knows which drives are local. Throws OwnerError if the server is stopped first, and
+   * ClusterError if a host has the wrong identity.
+   */
   async find(): Promise<void> {
     let isFound = false;
     let why = "none of the hosts in the arguments is this node. If it cannot reach itself by name, pass --node";
@@ -110,7 +113,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     this.owners = new Map(here.map((endpoint) => [endpoint, drives.indexOf(driveOf(endpoint)) % processes]));
   }
 
-  /** Called when clients are served. From now on a peer that does not respond is given up quickly. */
+  /** Records that clients are being served. From now on a peer that does not respond is given up quickly. */
   started(): void {
     this.isStarting = false;
   }
@@ -175,6 +178,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     return new RemotePosition(node, { ...place, endpoint, known }, poolThere, this.shardReaders.get(endpoint));
   }
 
+  /** Waits until the next attempt to open the store is due, and logs `why`. Throws like `find`. */
   async wait(why: string): Promise<void> {
     do {
       this.logWait(why);
@@ -295,7 +299,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     return owners.includes(this.options.own?.index ?? 0) || owners.some(isOpenAt);
   }
 
-  /** True if a connected peer, or another process of this node, does not serve its drives yet. */
+  /** Returns whether a connected peer, or another process of this node, does not serve its drives yet. */
   private isPeerStarting(): boolean {
     const { others, name: own } = this.cluster;
     return others.some(({ name, remote, isConnected }) => (isConnected || name === own) && !remote.hasOpened);
@@ -327,7 +331,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     log.info("waiting for nodes", { message: `${all - missing.length} of ${all}`, missing: missing.join(",") });
   }
 
-  /** Empty until this node knows which host it is. */
+  /** Returns the names of the disconnected nodes. The list is empty until this node knows which host it is. */
   private missingNodes(): string[] {
     const others = this.cluster.nodeNumber < 0 ? [] : this.others();
     return others.filter(({ isConnected }) => !isConnected).map(({ name }) => name);

@@ -61,7 +61,7 @@ export class ResizeKeeper {
     this.deleting = deleteOld(drivesOf(this.slots), this.deps.store, this.stopping.signal);
   }
 
-  /** Call it while the drives are open. */
+  /** Stops the loop, and checks once more whether the resize has ended. Call it while the drives are open. */
   async stop(): Promise<void> {
     this.stopping.abort();
     await this.loop.stop();
@@ -69,7 +69,10 @@ export class ResizeKeeper {
     await this.deleting;
   }
 
-  /** Call it when the drives are closed, but for the `unresponsive` slots. Does nothing unless the resize has ended. */
+  /**
+   * Gives the drives their plain layout, and deletes old data for a limited time. Call it when the drives are closed,
+   * but for the `unresponsive` slots. Does nothing unless the resize has ended.
+   */
   async makePlain(unresponsive: readonly string[]): Promise<void> {
     const { store } = this.deps;
     if (!this.note.hasEnded) return;
@@ -95,7 +98,10 @@ export class ResizeKeeper {
     this.isBehind = !isReported || saved.includes(false);
   }
 
-  /** Null: both shapes may still have objects. If it was turned back too late, the wanted pools are drained. */
+  /**
+   * Returns the note that marks the resize as ended, or null while both shapes may still have objects. If the resize
+   * was turned back too late, the wanted pools are the drained pools.
+   */
   private endedNote(): ResizeNote | null {
     const { note } = this;
     const { sources, targets } = present(this.deps.wanted, "the pools of a resize that has not ended");
@@ -113,7 +119,10 @@ export class ResizeKeeper {
     return { ...ended(targets, sources), from: note.to, to: note.from, isTurnedBack: !note.isTurnedBack };
   }
 
-  /** A start without the drained pools is refused unless pool.bin says that they are drained. */
+  /**
+   * Writes pool.bin, and returns false if that lacks a quorum. A start without the drained pools is refused unless
+   * pool.bin says that they are drained.
+   */
   private async publish(): Promise<boolean> {
     try {
       await this.deps.layoutStore.publish();
@@ -137,7 +146,7 @@ export function wantedResizeOf({ layouts, note }: StoreShape, pools: Pools): Wan
   return { from, to, isTurnedBack, sources: idsOf(true), targets: idsOf(false) };
 }
 
-/** For each slot that is open here, whether it has the note now. */
+/** Saves the note on each slot that is open here, and returns for each of these slots whether that succeeded. */
 export function saveNotes(slots: readonly DriveSlot[], note: ResizeNote): Promise<boolean[]> {
   const open = slots.filter(({ drive }) => drive !== null);
   return Promise.all(open.map(({ guard }) => saveResizeNote(guard, note)));

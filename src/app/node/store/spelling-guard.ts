@@ -60,7 +60,10 @@ class SpellingGuard implements KeyGate {
     private readonly clock: Clock,
   ) {}
 
-  /** Throws a QuorumError if the drive fails, or misses the deadline of a drive call. */
+  /**
+   * Checks the spelling of a key before a write. Throws a QuorumError if the drive fails, or misses the deadline of a
+   * drive call.
+   */
   async admit(key: ObjectPath): Promise<Admission> {
     if (this.overdue > 0) throw new QuorumError("WriteQuorum", UNRESPONSIVE);
 

@@ -8,7 +8,10 @@ import type { Pools } from "#store/erasure/pools/pools.ts";
 import { bucketDocumentPath } from "#store/erasure/store.ts";
 import type { AssembledStore } from "./assemble-store.ts";
 
-/** Call it before the first read of an identity or a bucket. */
+/**
+ * Creates the standby as the pools' fallback, and starts it unless the server is read-only. Call it before the first
+ * read of an identity or a bucket.
+ */
 export function startStandby(
   { pools, register, sets, loops, peers }: Pick<AssembledStore, "pools" | "register" | "sets" | "loops" | "peers">,
   { clock, log }: Pick<StandbyDeps, "clock" | "log">,

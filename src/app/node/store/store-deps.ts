@@ -86,6 +86,6 @@ export interface ClusterHosts {
   hostsOf(endpoints: readonly string[]): readonly string[];
   /** Gives every host its number. */
   renumber(numbers: ReadonlyMap<string, number>): void;
-  /** For each pool of the arguments, whether a node that lacks it must not serve. */
+  /** Declares, for each pool of the arguments, whether a node that lacks the pool must not serve. */
   requirePools(areRequired: readonly boolean[]): void;
 }

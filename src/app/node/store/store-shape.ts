@@ -284,7 +284,10 @@ function formerPools(words: readonly string[], setDriveCount: number): PoolLayou
   return layoutPools(words);
 }
 
-/** If `pools` are a single node and `cluster` is not, gives their drives to the first host that has all their paths. */
+/**
+ * Converts the paths of a single node to URLs of a cluster. If `pools` are a single node and `cluster` is not, gives
+ * their drives to the first host that has all their paths.
+ */
 function onHostOf(cluster: readonly PoolLayout[], pools: PoolLayout[], { options, absolute }: ShapeDeps): PoolLayout[] {
   const urls = cluster.flatMap(({ endpoints }) => endpoints);
   const nodes = nodeEndpoints(urls, options.address.port);

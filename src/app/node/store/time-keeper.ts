@@ -154,7 +154,10 @@ export class TimeKeeper {
     );
   }
 
-  /** Each node writes to its local drives. Failures are ignored, because any other drive's copy is enough. */
+  /**
+   * Saves the time that the store has reached. Each node writes to its local drives. Failures are ignored, because any
+   * other drive's copy is enough.
+   */
   private async save(isDurable = false): Promise<void> {
     const { believedMs } = this.time.facts();
     const { era, marginMs, doubt } = this.time;

@@ -58,7 +58,10 @@ export async function planSettings(drives: readonly string[], deps: Deps): Promi
   return { options, notes, refusals, isUndecodable: false };
 }
 
-/** Returns null if the drives have some shards of the document, but not enough. */
+/**
+ * Reads the stored configuration without opening the store. Returns null if the drives have some shards of the
+ * document, but not enough.
+ */
 async function peekSettings(drives: readonly string[], deps: Deps): Promise<Settings | null> {
   const { codec, rng, trust, files, options } = deps;
   const folders = drives.map((drive) => `${drive}/.minio.sys/${CONFIG_PATH}`);

@@ -26,13 +26,19 @@ export function advisePools(reports: readonly Uint8Array[]): string[] {
   });
 }
 
-/** `stored`: MinIO's rebalance.bin. Throws FormatError. */
+/**
+ * Returns a notice if `stored`, MinIO's rebalance.bin, shows a running rebalance. Throws FormatError if the file is
+ * damaged.
+ */
 export function adviseRebalance(stored: Uint8Array | null): string[] {
   if (stored === null || withRebalanceStopped(stored, 0n) === stored) return [];
   return ["MinIO is rebalancing the pools: that will stop, and `sherd pool rebalance` starts it again"];
 }
 
-/** MinIO picks among copies of equal time by the order of the pools, so it may show the old tags of a moved version. */
+/**
+ * Says whether the pools allow a return to MinIO. MinIO picks among copies of equal time by the order of the pools, so
+ * it may show the old tags of a moved version.
+ */
 export function returnAdvice(pools: readonly { readonly argument: string; readonly state: string }[]): string {
   const named = (...states: readonly string[]): string =>
     pools.flatMap(({ argument, state }) => (states.includes(state) ? [argument] : [])).join(" and ");

@@ -163,7 +163,10 @@ function documentOf(
   return null;
 }
 
-/** A directory is a bucket if at least half of a set's available drives have it, with or without settings. */
+/**
+ * Lists the buckets on the drives. A directory is a bucket if at least half of a set's available drives have it, with
+ * or without settings.
+ */
 function bucketsOf({ files, sets }: Takeover): string[] {
   const found = sets.flatMap((drives) => {
     const listed = drives.map((drive) => files.names(drive)).filter((names) => names.includes(".minio.sys"));

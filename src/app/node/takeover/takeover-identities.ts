@@ -76,7 +76,10 @@ export async function adviseIdentities(
   return { notes, obstacle: null };
 }
 
-/** Built-in policies have no document, so they are found through the users and groups that have them. */
+/**
+ * Returns the takeover notes on the built-in policies in use. Built-in policies have no document, so they are found
+ * through the users and groups that have them.
+ */
 async function notesOnBuiltinPolicies(by: IdentityFiles, storedNames: readonly string[]): Promise<string[]> {
   const folders = ["users", "groups", "sts-users"].map((kind) => `${FOLDER}/policydb/${kind}`);
   const paths = folders.flatMap((folder) =>

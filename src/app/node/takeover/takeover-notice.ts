@@ -92,7 +92,7 @@ async function exists(store: Store, path: string): Promise<boolean> {
   return (await store.readVersion(SYSTEM_BUCKET, path)) !== null;
 }
 
-/** Read errors are logged, and the rest is still checked. */
+/** Logs the settings of MinIO that sherd does not apply. Read errors are logged, and the rest is still checked. */
 async function logIgnoredSettings(
   node: BuiltNode,
   config: ConfigStore,

@@ -29,7 +29,10 @@ const DIRECTORIES_MAX = 5000;
 const DIRECTORIES_PER_BUCKET = 500;
 const NAMES_PER_OBJECT = 4;
 
-/** `sets`: paths of the drives, by erasure set. `onProgress` is called after each bucket. */
+/**
+ * Examines a sample of each bucket's objects. `sets` has the paths of the drives, by erasure set. `onProgress` is
+ * called after each bucket.
+ */
 export function sampleOf(
   { files, sets }: { readonly files: ReadOnlyFiles; readonly sets: readonly (readonly string[])[] },
   buckets: readonly string[],

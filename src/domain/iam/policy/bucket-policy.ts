@@ -27,7 +27,7 @@ export function closingPolicy(bucket: string): Uint8Array {
   return new TextEncoder().encode(JSON.stringify({ Version: "2012-10-17", Statement }));
 }
 
-/** Throws MalformedPolicy unless every resource is in this bucket. */
+/** Checks that every resource is in this bucket. Throws MalformedPolicy otherwise. */
 function requireOwnResources({ resources }: Statement, bucket: string): void {
   const sources = (resources?.list ?? []).map(({ source }) => source);
   const whole = `arn:aws:s3:::${bucket}`;
@@ -36,7 +36,7 @@ function requireOwnResources({ resources }: Statement, bucket: string): void {
   }
 }
 
-/** Throws MalformedPolicy unless every action applies to one of the resources. */
+/** Checks that every action applies to one of the resources. Throws MalformedPolicy otherwise. */
 function requireFittingActions({ resources, actionNames, actions }: Statement, bucket: string): void {
   if (actions.negated || resources?.negated === true) return;
 

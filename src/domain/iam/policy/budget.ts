@@ -33,7 +33,7 @@ export class Budget {
     }
   }
 
-  /** Called within `run`, before the work that it pays for. */
+  /** Pays for work in advance. Call it within `run`, which catches what this method throws when the budget is spent. */
   spend(steps: number): void {
     this.spentSteps += steps;
     if (this.spentSteps <= this.limitSteps) return;

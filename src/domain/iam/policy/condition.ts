@@ -255,7 +255,10 @@ function normalValue(key: string, value: string): string {
   return value;
 }
 
-/** MinIO negates after it has applied the qualifier, compares no absent number, and takes some absent texts for "". */
+/**
+ * Returns whether MinIO may evaluate a condition differently. MinIO negates after it has applied the qualifier,
+ * compares no absent number, and takes some absent texts for "".
+ */
 function differsOnMinio(name: string, key: string, wanted: readonly string[]): boolean {
   if (/^For\w+:.*Not|^(?:Numeric|Date)NotEquals|^ForAllValues:(?:Numeric|Date)/.test(name)) return true;
 

@@ -40,7 +40,10 @@ export function bucketPolicyGivesMore(text: string): boolean {
   return allowed.some((name) => name !== "*") || differingConditions(policy).length > 0;
 }
 
-/** Returns null if the bucket has no policy, or a policy that cannot be parsed and therefore denies everything. */
+/**
+ * Parses a bucket policy. Returns null if the bucket has no policy, or a policy that cannot be parsed and therefore
+ * denies everything.
+ */
 export function bucketPolicyIn(text: string): Policy | null {
   try {
     return parsePolicy(text, "resource");

@@ -128,7 +128,7 @@ export function unreadByMinio(document: unknown, { statements }: Policy): string
   return blocks.map(unreadCondition).find((element) => element !== null) ?? null;
 }
 
-/** MinIO minds the case of an action. */
+/** Returns whether an action matches a known action in exact case, as MinIO requires. */
 function isSpelled(action: string): boolean {
   const pattern = Glob.of(action);
   return ACTION_NAMES.some((name) => pattern.matches(name));

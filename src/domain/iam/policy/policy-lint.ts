@@ -69,7 +69,7 @@ const RESOURCE_STARTS = ["arn:aws:s3:::", "arn:minio:kms:::"];
 /** A pattern with `?` is slow to compare with all known actions, and real policies hardly use it. */
 const SLOW_PATTERNS_MAX = 32;
 
-/** Throws MalformedPolicy if checking the policy's actions would take long. */
+/** Refuses, with MalformedPolicy, a policy whose actions would take too long to check. */
 export function requireFewSlowPatterns({ statements }: Policy): void {
   const patterns = statements.flatMap(({ actionNames }) => actionNames).filter((name) => name.includes("?"));
   if (patterns.length > SLOW_PATTERNS_MAX) {
@@ -77,6 +77,7 @@ export function requireFewSlowPatterns({ statements }: Policy): void {
   }
 }
 
+/** Checks a policy's actions, resources and condition keys. Throws MalformedPolicy if any is invalid. */
 export function lintPolicy(policy: Policy): void {
   requireFewSlowPatterns(policy);
   for (const action of new Set(policy.statements.flatMap(({ actionNames }) => actionNames))) requireAction(action);
@@ -113,8 +114,8 @@ function requireKey(key: string): void {
 }
 
 /**
- * An Allow that matches nothing is noticed on first use, and MinIO accepts it. A Deny that matches nothing is never
- * noticed.
+ * Checks that a Deny statement can match a request. An Allow that matches nothing is noticed on first use, and MinIO
+ * accepts it. A Deny that matches nothing is never noticed.
  */
 function requireDenial({ actions, actionNames, principals, resources, conditions }: Statement): void {
   for (const key of conditions.flatMap(({ needs }) => needs)) requireKey(key);

@@ -121,7 +121,7 @@ export function allowsSome({ statements }: Policy, actionNames: readonly string[
   );
 }
 
-/** Like `applies`. A variable with an unknown value counts against the caller. */
+/** Returns whether a statement applies. A variable with an unknown value counts against the caller. */
 function mayApply(statement: Statement, question: Question): boolean {
   try {
     return applies(statement, question);
@@ -249,8 +249,9 @@ export function parsePolicy(json: string | Uint8Array, kind: PolicyKind = "ident
 }
 
 /**
- * Each element of a list, wildcard and variable becomes up to 1.1 KB of objects. With `?`, which needs search tables,
- * and with conditions on ARNs, each character can take half of that. An escape may hide any of them.
+ * Estimates the memory of a compiled policy, in bytes. Each element of a list, wildcard and variable becomes up to 1.1
+ * KB of objects. With `?`, which needs search tables, and with conditions on ARNs, each character can take half of
+ * that. An escape may hide any of them.
  */
 function weightOf(json: string): number {
   const parts = /\?|Arn|\\u00/.test(json) ? json.length / 2 : json.split(/[,*$]/).length;
@@ -276,7 +277,7 @@ function parseJson(json: string | Uint8Array): unknown {
   }
 }
 
-/** An element that is ignored may be a misspelt condition, exception or list of denials. */
+/** Refuses unknown elements. An element that is ignored may be a misspelt condition, exception or list of denials. */
 function requireKnownElements(item: Record<string, unknown>, known: RegExp): void {
   for (const [name, value] of Object.entries(item)) {
     const isRemark = REMARKS.test(name) && (typeof value !== "object" || value === null);
@@ -329,7 +330,10 @@ function resourceOf(text: string): string {
   return text;
 }
 
-/** Examples that were written for MinIO have `"Principal": "*"`. It can mean only the holder, and misleads nobody. */
+/**
+ * Refuses a principal other than "*" in an identity policy. Examples that were written for MinIO have `"Principal":
+ * "*"`. It can mean only the holder, and misleads nobody.
+ */
 function refusePrincipal(item: Record<string, unknown>): null {
   if (item["Principal"] === undefined && item["NotPrincipal"] === undefined) return null;
 
@@ -338,7 +342,10 @@ function refusePrincipal(item: Record<string, unknown>): null {
   return null;
 }
 
-/** ARNs of users have no account here. A Deny that names one, as AWS's examples do, must still hold for the user. */
+/**
+ * Adds the local form of each user ARN to a Deny. ARNs of users have no account here. A Deny that names one, as AWS's
+ * examples do, must still hold for the user.
+ */
 function withLocalUsers(principals: Patterns<string>, effect: Statement["effect"]): Patterns<string> {
   const { negated, list } = principals;
   if (negated || effect === "Allow") return principals;

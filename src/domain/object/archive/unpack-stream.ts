@@ -35,8 +35,9 @@ const MAGIC: Readonly<Record<Packing, readonly number[]>> = {
 };
 
 /**
- * `broken` returns the error for a stream that cannot be decompressed. Errors of the source are passed on. If
- * `expected` is not null, a stream of another format is an error, too.
+ * Detects the compression format of a stream, and returns the decompressed stream. `broken` returns the error for a
+ * stream that cannot be decompressed. Errors of the source are passed on. If `expected` is not null, a stream of
+ * another format is an error, too.
  */
 export async function unpackStream(
   deps: UnpackDeps,

@@ -195,7 +195,8 @@ async function bytesOf(archive: Archive, offset: number, length: number): Promis
 
 /**
  * Opens the content of a member, which has exactly `sizeBytes`. The last piece is returned only after the CRC-32 was
- * verified, so that a client that receives everything has the right content.
+ * verified, so that a client that receives everything has the right content. Throws ObjectError if the member is
+ * encrypted or damaged.
  */
 export async function openMember(
   ctx: ObjectContext,
@@ -223,7 +224,7 @@ export async function openMember(
   };
 }
 
-/** Null for a member that is stored as it is. */
+/** Returns the compression format of a zip method, or null for a member that is stored uncompressed. */
 function formatOf(method: number): Format | null {
   if (method === DEFLATED) return "deflate";
   return method === ZSTD ? "zstd" : null;

@@ -216,7 +216,10 @@ function innerBytesOf({ key, storedBytes }: StoredPart): number {
   return innerBytes;
 }
 
-/** Without `part.points` it reads the whole part, and returns the points that it has found. Otherwise null. */
+/**
+ * Streams a range of a compressed part. Without `part.points` it reads the whole part, and returns the points that it
+ * has found. Otherwise null.
+ */
 async function streamCompressedPart(
   transforms: Transforms,
   reader: VersionReader,

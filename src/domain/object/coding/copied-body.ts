@@ -12,7 +12,10 @@ export class CopiedBody implements ObjectBody, AsyncDisposable {
   private readonly content: PipedContent;
   private found: Digests | null = null;
 
-  /** `declares` is the checksum algorithm for the copy, or null for none. */
+  /**
+   * Creates a body from a range of a stored version. `declares` is the checksum algorithm for the copy, or null for
+   * none.
+   */
   constructor(
     source: Pick<VersionContent, "stream">,
     offset: number,

@@ -48,7 +48,7 @@ export class DecompressSink implements ByteSink {
     }
   }
 
-  /** Call after the last byte. Throws if the content ended before the range did. */
+  /** Checks, after the last byte, that the range is complete. Throws if the content ended before the range did. */
   end(): Promise<void> {
     if (this.range.left > 0) throw damaged();
     return Promise.resolve();

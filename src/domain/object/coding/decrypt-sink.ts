@@ -72,7 +72,7 @@ export class DecryptSink implements ByteSink, Disposable {
     return bytes.subarray(count);
   }
 
-  /** Call after the last stored byte. */
+  /** Decrypts what is still buffered after the last stored byte. Throws ObjectTampered if authentication fails. */
   async end(): Promise<void> {
     if (this.held > 0) await this.open(NO_BYTES);
     assert(this.left === 0, "the range is complete");

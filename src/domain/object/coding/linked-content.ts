@@ -64,8 +64,9 @@ export async function linkContent(
 }
 
 /**
- * Undetected corruption does harm if the copy promises spare shards, or if it hides or replaces other content.
- * Otherwise the key is exactly as readable after the copy as before, and reading the bytes could repair nothing.
+ * Returns whether the source's bytes must be verified before a copy shares them. Undetected corruption does harm if the
+ * copy promises spare shards, or if it hides or replaces other content. Otherwise the key is exactly as readable after
+ * the copy as before, and reading the bytes could repair nothing.
  */
 function needsVerification(source: StoredVersion, newVersionId: string): boolean {
   const mayReplaceOther = newVersionId === "null" && source.versionId !== "null";

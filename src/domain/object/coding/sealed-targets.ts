@@ -19,7 +19,10 @@ function placeOf(bucket: string): KeyBinding {
   return { bucket, key: "", bound: new Map([[FILE, FILE]]) };
 }
 
-/** Returns the document as JSON. It is empty if there is none. */
+/**
+ * Returns the document as JSON. It is empty if there is none. Throws if the document is damaged or its master key is
+ * unavailable.
+ */
 export async function openTargets(
   transforms: Transforms,
   bucket: string,
@@ -34,7 +37,10 @@ export async function openTargets(
   return plain;
 }
 
-/** Returns the name of the master key that the targets need, or null if the targets are not encrypted. */
+/**
+ * Returns the name of the master key that the targets need, or null if the targets are not encrypted. Throws if their
+ * metadata is damaged.
+ */
 export function targetsMasterKey({ targets, targetsMeta }: TargetDocuments): string | null {
   return targetsMeta.length === 0 || targets.length === 0 ? null : masterKeyIn(metadataOf(targetsMeta));
 }

@@ -73,7 +73,10 @@ export class PointFinder implements ByteSink {
     return this.inner.write(bytes);
   }
 
-  /** Returns null unless exactly `storedBytes` of valid chunks have passed. A repeated write would shift the points. */
+  /**
+   * Returns the seek points, or null unless exactly `storedBytes` of valid chunks have passed. A repeated write would
+   * shift the points.
+   */
   pointsOf(storedBytes: number): readonly S2Start[] | null {
     return this.storedOffset === storedBytes && this.passed === 0 ? this.points : null;
   }

@@ -7,7 +7,10 @@ import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 
 export interface TransformedSource extends ByteSource, AsyncDisposable {}
 
-/** `broken` returns the error for input that the transform cannot read. Errors of the source are passed on. */
+/**
+ * Pipes a source through a Transform stream. `broken` returns the error for input that the transform cannot read.
+ * Errors of the source are passed on.
+ */
 export function throughTransform(
   source: ByteSource,
   transform: Transform,

@@ -48,7 +48,7 @@ export async function uploadCoding(
 
 /**
  * Returns the coding for CompleteMultipartUpload. null for SSE-C without the client's key, which clients may leave out
- * there.
+ * there. Throws like `uploadCoding`.
  */
 export async function completionCoding(
   ctx: ObjectContext,

@@ -44,8 +44,8 @@ export interface CommittedChange extends ChangedKey {
 
 export interface CommitHook {
   /**
-   * True if `beforeCommit` may replace a removal of a version of this key. Removals then read the key first, and a
-   * batch is committed one version at a time, as "delete-version".
+   * Returns whether `beforeCommit` may replace a removal of a version of this key. Removals then read the key first,
+   * and a batch is committed one version at a time, as "delete-version".
    */
   rewritesRemovals?(bucket: Bucket, key: string): boolean;
   /**
@@ -58,9 +58,12 @@ export interface CommitHook {
    * although the change is committed.
    */
   afterCommit?(change: CommittedChange): Promise<void> | void;
-  /** True if replication still needs the version or marker, although no status says so. It does not expire yet. */
+  /**
+   * Returns whether replication still needs the version or marker, although no status says so. Such a version does not
+   * expire yet.
+   */
   holds?(bucket: Bucket, key: string, version: StoredVersion): boolean;
-  /** True if a replication rule, even a paused one, or a group of sites covers the key. */
+  /** Returns whether a replication rule, even a paused one, or a group of sites covers the key. */
   replicates?(bucket: Bucket, key: string): boolean;
   /** Runs first when a client deletes a bucket, and must not change it. If it throws, the bucket stays. */
   checkBucketRemoval?(bucket: Bucket): Promise<void>;
@@ -68,9 +71,9 @@ export interface CommitHook {
   nextGeneration?(name: string): Promise<number>;
   /** Runs before a bucket is deleted, to remove entries that clients cannot see. If it throws, the bucket stays. */
   beforeBucketRemoval?(bucket: Bucket): Promise<void>;
-  /** True if new buckets must have versioning, and no bucket may suspend it. */
+  /** Returns whether new buckets must have versioning, and no bucket may suspend it. */
   requiresVersioning?(): boolean;
-  /** True if every bucket is shared with other sites, whose clients have the same rights. */
+  /** Returns whether every bucket is shared with other sites, whose clients have the same permissions. */
   hasOtherSites?(): boolean;
 }
 
@@ -84,13 +87,13 @@ export class CommitHooks {
     this.hooks.push(hook);
   }
 
-  /** Call it before the first request. */
+  /** Registers the node's event sink. Call it before the first request. */
   useEvents(events: EventSink): void {
     assert(this.eventSink === NO_EVENTS, "a node has one sink of events");
     this.eventSink = events;
   }
 
-  /** Call it before the first request. */
+  /** Registers the node's access to the tiers. Call it before the first request. */
   useTiers(tiers: TierAccess): void {
     assert(this.tierAccess === NO_TIERS, "a node opens its tiers once");
     this.tierAccess = tiers;

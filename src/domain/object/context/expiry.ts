@@ -39,7 +39,7 @@ export function isExpired(ctx: ObjectContext, due: Due | null): boolean {
   return due !== null && due.atMs <= ctx.time.nowMs();
 }
 
-/** Throws if the current version has expired. A request that names a version can still read it. */
+/** Hides an expired current version, by throwing NoSuchKey. A request that names a version can still read it. */
 export function requireAlive(ctx: ObjectContext, due: Due | null, versionId: string | undefined): void {
   if (versionId === undefined && isExpired(ctx, due)) throw notFound(undefined);
 }

@@ -8,7 +8,7 @@ const KEY_BYTES_MAX = 1024;
 /** The most bytes that one UTF-16 unit has in UTF-8. */
 const UTF8_BYTES_MAX = 3;
 
-/** Throws ObjectError with InvalidBucketName or ReservedBucket unless clients may use this name. */
+/** Checks that clients may use this bucket name. Throws InvalidBucketName or ReservedBucket otherwise. */
 export function checkBucketName(name: string): void {
   if (name === "minio" || name.startsWith(".minio.sys")) {
     throw new ObjectError("ReservedBucket", "All access to this resource has been disabled.");
@@ -29,7 +29,7 @@ export function isPrefix(prefix: string): boolean {
   return prefix.isWellFormed() && hasKeyLength(prefix);
 }
 
-/** Throws ObjectError if the text cannot be a key. */
+/** Validates a key. Throws InvalidObjectName if it is empty or not valid Unicode, and KeyTooLong above the limit. */
 export function checkKey(key: string): void {
   if (key === "" || !key.isWellFormed()) {
     throw new ObjectError("InvalidObjectName", "Object name contains unsupported characters.", { key });

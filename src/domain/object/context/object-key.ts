@@ -303,7 +303,10 @@ export function opaqueEtag(etag: string): string {
   return isSealedEtag(etag) ? etag.slice(-32) : etag;
 }
 
-/** Returns the ETag that clients see: the MD5 for SSE-S3, otherwise an opaque value. */
+/**
+ * Returns the ETag that clients see: the MD5 for SSE-S3, otherwise an opaque value. Throws ObjectTampered if the ETag
+ * cannot be decrypted.
+ */
 export function shownEtag(
   codec: Transforms["codec"],
   kind: EncryptionKind,

@@ -14,7 +14,7 @@ import { ObjectError } from "./errors.ts";
 
 /** The reservation of one write. Dispose it when the write has committed or failed. */
 export interface QuotaReservation extends Disposable {
-  /** Call before the commit. From then on the sum may contain the bytes. */
+  /** Marks the reservation as about to be committed. From then on the sum may contain the bytes. */
   committing(): void;
 }
 
@@ -99,7 +99,10 @@ interface QuotaDeps {
   readonly quotas: QuotaLedger;
 }
 
-/** Throws QuotaExceeded if the bytes do not fit now, which saves the client from sending them. Reserves nothing. */
+/**
+ * Checks the quota without reserving anything. Throws QuotaExceeded if the bytes do not fit now, which saves the client
+ * from sending them.
+ */
 export async function checkQuota(ctx: QuotaDeps, bucket: Bucket, sizeBytes: number): Promise<void> {
   const limit = quotaBytes(bucket.metadata.documents.quota);
   if (limit === null) return;

@@ -25,7 +25,10 @@ export interface ReplicaId {
   readonly modTimeNs: bigint;
 }
 
-/** Throws if the bucket cannot hold a version with this id. Any bucket holds a null version. */
+/**
+ * Checks that the bucket can hold a version with this id, and throws InvalidBucketState otherwise. Any bucket holds a
+ * null version.
+ */
 export function requireVersioned(bucket: Bucket, versionId: string): void {
   if (versionId !== "null" && bucket.versioning.status === "") {
     throw new ObjectError("InvalidBucketState", "A bucket without versioning cannot keep the version id of a replica.");
@@ -50,7 +53,10 @@ export function isSameObject({ versionId, modTimeNs }: ReplicaId, held: StoredVe
   return !held.isDeleteMarker && !held.isPurged && (versionId !== "null" || held.modTimeNs === modTimeNs);
 }
 
-/** The patch that takes over those of the sent settings that outrank the stored ones; null if none does. */
+/**
+ * The patch that takes over those of the sent settings that outrank the stored ones; null if none does. Throws
+ * ClockAhead if the patch would replace a COMPLIANCE retention that has not ended here yet.
+ */
 export function mergedSettings(
   held: StoredVersion,
   sent: TimedSettings,
@@ -89,7 +95,10 @@ function shortensDefault(held: StoredVersion, { values: [, until = ""] }: TimedS
   return keptMs !== null && (until === "" || Date.parse(until) < keptMs);
 }
 
-/** A sender whose clock is ahead sees a COMPLIANCE retention end before this site does. It has to retry. */
+/**
+ * Checks that the version is not under COMPLIANCE, and throws ClockAhead otherwise. A sender whose clock is ahead sees
+ * a COMPLIANCE retention end before this site does. It has to retry.
+ */
 function requireComplianceOver({ metaUsr }: StoredVersion, nowMs: number): void {
   const retention = retentionOf(metaUsr);
   if (retention?.mode === "COMPLIANCE" && !(Date.parse(retention.until) <= nowMs)) {

@@ -79,7 +79,10 @@ export function changeBy(sender: Sender, change: VersionChange, at: LockedKey): 
   return change;
 }
 
-/** An import's source knows nothing of a lock that a client has set here, so it cannot have lifted it. */
+/**
+ * Refuses an import that weakens a lock which was set on this server. An import's source knows nothing of a lock that a
+ * client has set here, so it cannot have lifted it.
+ */
 function requireOwnLocksKept(held: StoredVersion, after: ReadonlyMap<string, string>, nowMs: number): void {
   const isOwn = (name: (typeof LOCK_NAMES)[number]): boolean =>
     settingOf(held, name).timeNs !== (timeOf(held.metaSys, IMPORTED_LOCK_KEYS[name]) ?? held.modTimeNs);
@@ -113,8 +116,9 @@ function patched(before: ReadonlyMap<string, string>, patch: ReadonlyMap<string,
 }
 
 /**
- * Throws AccessDenied if a policy protects the null version from deletion, and a replica would take its id. No client
- * can do that while versioning is enabled. It needs no Allow, because the version is kept under another id.
+ * Checks that the sender may displace the null version. Throws AccessDenied if a policy protects the null version from
+ * deletion, and a replica would take its id. No client can do that while versioning is enabled. It needs no Allow,
+ * because the version is kept under another id.
  */
 export function requireDisplaceable(affected: Affected): void {
   requireNotDenied(affected, { action: "s3:DeleteObject" });
@@ -154,7 +158,10 @@ function requireRemoval(affected: Affected, nowMs: number): void {
   requireBypass(affected, new Map(), nowMs);
 }
 
-/** Only what differs counts: a sender repeats all settings with each change, and clears those that it leaves out. */
+/**
+ * Checks that the sender may change the tags, retention and legal hold in the patch. Only what differs counts: a sender
+ * repeats all settings with each change, and clears those that it leaves out.
+ */
 function requireSettings(affected: Affected, patch: ReadonlyMap<string, string | null>, nowMs: number): void {
   const before = affected.held.metaUsr;
   const after = patched(before, patch);
@@ -182,7 +189,10 @@ function requireHold(affected: Affected, status: string): void {
   requireAllowed(affected, { action: "s3:PutObjectLegalHold", headers: { "x-amz-object-lock-legal-hold": status } });
 }
 
-/** The source has checked the right to bypass GOVERNANCE, and MinIO's policy for replication does not grant it. */
+/**
+ * Checks that no policy denies the sender a bypass of GOVERNANCE that the change needs. The source has checked the
+ * right to bypass GOVERNANCE, and MinIO's policy for replication does not grant it.
+ */
 function requireBypass(affected: Affected, after: ReadonlyMap<string, string>, nowMs: number): void {
   const current = retentionOf(affected.held.metaUsr);
   if (current?.mode === "GOVERNANCE" && !mayChangeRetention(current, retentionOf(after), nowMs, false)) {

@@ -90,7 +90,10 @@ export interface TransformOptions {
   readonly compressionEncrypted: boolean;
 }
 
-/** `shardBlocks` are the pools into which the store reads. */
+/**
+ * Creates the memory pools and settings for compression and encryption. `shardBlocks` are the pools into which the
+ * store reads.
+ */
 export function newTransforms(
   deps: Pick<Transforms, "codec" | "jobs" | "rng" | "lanes" | "kms" | "senders">,
   options: TransformOptions,

@@ -43,7 +43,7 @@ export interface ObjectBody extends ByteSource {
   readonly digests: DigestFlags;
   /** Algorithm of the client's checksum, or null if there is none. Its value may follow in a trailer. */
   readonly declares: ChecksumName | null;
-  /** Called once after the last byte and before the commit. Throws if a digest or the trailer is wrong. */
+  /** Verifies the body once, after the last byte and before the commit. Throws if a digest or the trailer is wrong. */
   verify(digests: Digests): void;
   /** Returns the checksum to store, or null if there is none. Call after `verify`. */
   checksum(): { readonly algorithm: ChecksumName; readonly value: string } | null;
@@ -191,7 +191,7 @@ export interface VersionCheck {
   readonly key: string;
   /** undefined stands for the latest version. */
   readonly versionId: string | undefined;
-  /** Throws unless the caller may use this version. null: there is none, or a delete marker. */
+  /** Checks that the caller may use this version, and throws otherwise. Null means no version, or a delete marker. */
   require(version: Pick<StoredVersion, "metaUsr" | "metaSys"> | null): void;
 }
 
@@ -232,7 +232,10 @@ export interface PutObjectRequest extends ObjectTarget, NewMetadata, LongWrite {
   readonly conditions: Conditions;
   /** An open version of this key with the same content as `body`. Its stored bytes are reused if possible. */
   readonly sameContentAs?: OpenedObject | undefined;
-  /** Throws unless `current` is the version on which the write is based. null means that there is none. */
+  /**
+   * Checks that `current` is the version on which the write is based, and throws otherwise. Null means that there is no
+   * current version.
+   */
   requireBase?(current: StoredVersion | null): void;
 }
 

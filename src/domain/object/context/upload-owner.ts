@@ -14,7 +14,7 @@ export function ownerEntry({ storedCreated }: Bucket): readonly [string, Uint8Ar
   return [BUCKET_CREATED_KEY, Buffer.from(String(storedCreated))];
 }
 
-/** False if the upload was begun in another bucket of the same name. */
+/** Returns whether the upload was begun in this bucket, rather than in another bucket of the same name. */
 export function belongsTo({ storedCreated }: Bucket, { metaSys, initiatedNs }: UploadState): boolean {
   const entry = metaSys.get(BUCKET_CREATED_KEY);
   // Uploads of MinIO have only their time.

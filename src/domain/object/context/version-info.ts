@@ -25,8 +25,8 @@ export interface Unsealed {
 }
 
 /**
- * `unsealed` has the decrypted values of an encrypted version. Without it, the version has no checksums and an opaque
- * ETag.
+ * Returns what clients can see of a stored version. `unsealed` has the decrypted values of an encrypted version.
+ * Without it, the version has no checksums and an opaque ETag.
  */
 export function versionInfo(
   bucket: string,

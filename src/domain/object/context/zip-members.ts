@@ -87,7 +87,7 @@ export class MemberCollector implements Disposable {
     if (this.bytes > ARCHIVE_BYTES_MAX) this.members = null;
   }
 
-  /** Call if the directory was read completely and is valid. */
+  /** Caches the collected members. Call it only if the directory was read completely and is valid. */
   finish(): void {
     if (this.members !== null) this.keep(this.members, this.bytes);
   }

@@ -166,7 +166,7 @@ async function admit(ctx: ObjectContext, request: NewReplica): Promise<Bucket> {
 
 type Arriving = NewReplica & Partial<ReplicaId>;
 
-/** Throws PreconditionFailed, after merging its settings, if the version is not new. */
+/** Checks that a replica is new. Otherwise merges its settings, and throws PreconditionFailed. */
 async function refuseKnown(ctx: ObjectContext, bucket: Bucket, request: Arriving): Promise<void> {
   const { versionId, modTimeNs = 0n } = request;
 
@@ -190,7 +190,10 @@ function mergeInto(
   return mergedSettings(held, timedSettings(settings, held.modTimeNs), ctx.time.nowMs());
 }
 
-/** `sizeBytes`: null for an upload. Ciphertext must be neither compressed nor encrypted again. */
+/**
+ * Chooses the compression and encryption of a replica. `sizeBytes` is null for a multipart upload. Ciphertext must be
+ * neither compressed nor encrypted again.
+ */
 function codingOf(
   ctx: ObjectContext,
   bucket: Bucket,
@@ -204,7 +207,7 @@ function codingOf(
   return newCoding(ctx, content, sizeBytes === null);
 }
 
-/** A sealed ETag is only kept beside the key that sealed it. */
+/** Chooses the stored and the shown ETag of a replica. A sealed ETag is only kept beside the key that sealed it. */
 function keptEtag(
   { etag, seal }: PutReplicaRequest,
   own: { readonly stored: string; readonly shown: string },

@@ -54,7 +54,7 @@ export function timedSettings(sent: SentSettings, modTimeNs: bigint): TimedSetti
   return { tags: timed("tags"), retention: timed("retention"), legalHold: timed("legalHold") };
 }
 
-/** Throws if the settings have a lock that the bucket would not enforce. */
+/** Refuses, with InvalidRequest, settings with a lock that the bucket would not enforce. */
 export function requireLockableSettings(bucket: Bucket, { retention, legalHold }: SentSettings): void {
   if ([...retention.values, ...legalHold.values].some((value) => value !== "") && !hasObjectLock(bucket)) {
     throw new ObjectError("InvalidRequest", "Bucket is missing Object Lock Configuration", { bucket: bucket.name });
@@ -90,7 +90,8 @@ export async function mergeSettings(
 
 /**
  * Stores a delete marker. MinIO sends the same request to remove a marker, but with the time of that removal. So a
- * request with the marker's own time is a repetition, and one with another millisecond is a purge.
+ * request with the marker's own time is a repetition, and one with another millisecond is a purge. Throws
+ * InvalidBucketState if the bucket has no versioning.
  */
 export async function receiveMarker(ctx: ObjectContext, request: ReplicaVersionTarget & ReplicaId): Promise<void> {
   const [write, bucket] = await writeOf(ctx, request);
@@ -184,7 +185,10 @@ function meantBy(request: PurgeRequest, held: StoredVersion | null): PurgeReques
   return isShared && held.modTimeNs <= request.modTimeNs ? { ...request, modTimeNs: held.modTimeNs } : null;
 }
 
-/** The tombstone of a null version takes the sender's time. For a folder it thus also stops older, late versions. */
+/**
+ * Returns the tombstone for a received purge. The tombstone of a null version takes the sender's time. For a folder it
+ * thus also stops older, late versions.
+ */
 function tombstoneFor(
   ctx: ObjectContext,
   { versionId, modTimeNs, holdEndNs }: Pick<PurgeRequest, "versionId" | "modTimeNs" | "holdEndNs">,

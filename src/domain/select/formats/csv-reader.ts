@@ -56,7 +56,10 @@ export class CsvReader {
     this.rewind(0);
   }
 
-  /** What was found from a later offset may not be the next from this one. */
+  /**
+   * Moves back to an offset, and forgets the delimiters found so far. What was found from a later offset may not be the
+   * next from this one.
+   */
   private rewind(at: number): void {
     this.at = at;
     this.nextQuote = this.format.quote === "" ? Number.POSITIVE_INFINITY : -1;
@@ -68,7 +71,10 @@ export class CsvReader {
     this.ended = true;
   }
 
-  /** Fills the row with the next record. Returns false if more text is needed or the input has ended. */
+  /**
+   * Fills the row with the next record. Returns false if more text is needed or the input has ended. Throws SelectError
+   * if a record is too long or has too many values.
+   */
   next(row: InputRow): boolean {
     if (!this.ended && this.text.length - this.at < RETRY_GROWTH * this.incompleteLength) return false;
     this.incompleteLength = 0;

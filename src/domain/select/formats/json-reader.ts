@@ -73,6 +73,7 @@ export class JsonReader {
     return this.text.length;
   }
 
+  /** Appends input text. Throws SelectError if the unfinished record is too long. */
   push(text: string): void {
     const kept = [this.at, this.recordFrom, this.nameFrom].filter((place) => place >= 0);
     const from = Math.min(...kept);
@@ -89,7 +90,10 @@ export class JsonReader {
     this.ended = true;
   }
 
-  /** Fills the row with the next record. Returns false if more text is needed or the input has ended. */
+  /**
+   * Fills the row with the next record. Returns false if more text is needed or the input has ended. Throws SelectError
+   * for invalid or truncated JSON.
+   */
   next(row: InputRow): boolean {
     for (;;) {
       const found = this.step();

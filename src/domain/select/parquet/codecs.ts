@@ -15,7 +15,10 @@ const PIECE_BYTES = 64 * 1024;
 const LZ4_BYTES_MAX = 8 * 1024 * 1024;
 export const UNCOMPRESSED = 0;
 
-/** Fills `out`. `codec` is the number in the column's metadata. */
+/**
+ * Decompresses a page into `out`. `codec` is the number in the column's metadata. Throws SelectError if the codec is
+ * unsupported or the page has the wrong size.
+ */
 export async function decompress(codec: number, packed: Uint8Array, out: Uint8Array, source: Source): Promise<void> {
   if (out.length === 0) return;
 
@@ -62,7 +65,10 @@ async function inThreads(
   if (filled !== out.length) throw wrongSize();
 }
 
-/** hyparquet's decoder cannot pause, and the codec's needs a checksum, which Parquet's blocks lack. */
+/**
+ * Decompresses a Snappy block. hyparquet's decoder cannot pause, and the codec's needs a checksum, which Parquet's
+ * blocks lack.
+ */
 async function snappy(input: Cursor, out: Uint8Array, pause: Pause): Promise<void> {
   if (input.count() !== out.length) throw wrongSize();
 

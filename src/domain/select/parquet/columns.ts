@@ -81,7 +81,7 @@ export class ParquetColumns implements Columns {
     return [{ kind: "name", name, quoted: true }, ...rest];
   }
 
-  /** `_1` is the first column. */
+  /** Returns the name of the column that a position such as `_1`, the first column, stands for. */
   private nameAt(name: string): string | undefined {
     const position = Number(POSITION.exec(name)?.[1]);
     if (position === 0) {

@@ -52,7 +52,7 @@ export async function valueDecoder(
   throw new SelectError("UnsupportedParquetType", `The encoding ${encoding} is not supported for ${element.type}.`);
 }
 
-/** Values one after the other. */
+/** Decodes PLAIN: values one after the other. */
 export function plain(cursor: Cursor, element: Element): Decoder {
   const { view } = cursor;
   switch (element.type) {
@@ -110,7 +110,7 @@ export async function dictionaryOf(
   };
 }
 
-/** Runs of one repeated number and runs of bit-packed numbers, each of `width` bits. */
+/** Decodes runs of one repeated number and runs of bit-packed numbers, each of `width` bits. */
 export function runs(cursor: Cursor, width: number): Decoder<number> {
   if (width > 32) throw damaged("a run has numbers of more than 32 bits");
 
@@ -218,13 +218,15 @@ async function lengthsAt(cursor: Cursor, pause: Pause): Promise<Deltas> {
   return lengths;
 }
 
-/** All lengths, and then all bytes. */
+/** Decodes DELTA_LENGTH_BYTE_ARRAY: all lengths, and then all bytes. */
 async function deltaLengths(cursor: Cursor, pause: Pause): Promise<Decoder<Uint8Array>> {
   const lengths = await lengthsAt(cursor, pause);
   return () => cursor.take(lengths.nextInt32());
 }
 
-/** Each value is a prefix of the one before, and a suffix. So none is longer than the page. */
+/**
+ * Decodes DELTA_BYTE_ARRAY. Each value is a prefix of the one before, and a suffix. So none is longer than the page.
+ */
 async function deltaStrings(cursor: Cursor, pause: Pause): Promise<Decoder<Uint8Array>> {
   const prefixes = await lengthsAt(cursor, pause);
   const suffixes = await deltaLengths(cursor, pause);
@@ -241,7 +243,7 @@ async function deltaStrings(cursor: Cursor, pause: Pause): Promise<Decoder<Uint8
   };
 }
 
-/** The first bytes of all values, then their second bytes, and so on. */
+/** Decodes BYTE_STREAM_SPLIT: the first bytes of all values, then their second bytes, and so on. */
 function byteStreamSplit(cursor: Cursor, element: Element): Decoder {
   const width = widthOf(element);
   const streams = cursor.take(cursor.left);

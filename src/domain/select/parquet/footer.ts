@@ -57,6 +57,7 @@ export interface Footer {
   readonly rowGroups: AsyncIterable<RowGroup>;
 }
 
+/** Reads the schema and the row groups from the footer. Throws SelectError if it is damaged, encrypted or too large. */
 export async function readFooter(source: Source): Promise<Footer> {
   const cursor = new Cursor(await footerBytes(source));
 

@@ -32,7 +32,7 @@ export class GroupReader implements Disposable {
   private needsPage = false;
   private pieceCharacters = 0;
 
-  /** The first `skipped` of the `rows` are read and dropped. */
+  /** Creates a reader for one row group. The first `skipped` of the `rows` are read and dropped. */
   constructor(
     private readonly source: Source,
     private readonly rows: number,

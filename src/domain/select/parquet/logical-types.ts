@@ -28,7 +28,10 @@ export interface Bounds {
   readonly max: Value;
 }
 
-/** Throws UnsupportedParquetType. An annotation that does not fit the physical type is ignored. */
+/**
+ * Returns the function that converts a column's stored values, or throws UnsupportedParquetType. An annotation that
+ * does not fit the physical type is ignored.
+ */
 export function converterOf(element: Element): Convert {
   switch (element.type) {
     case "BOOLEAN":
@@ -49,7 +52,10 @@ export function converterOf(element: Element): Convert {
   }
 }
 
-/** Returns null if the chunk has no statistics, or if their order may not be that of the converted values. */
+/**
+ * Returns the least and the greatest value of a column chunk. Returns null if the chunk has no statistics, or if their
+ * order may not be that of the converted values.
+ */
 export function boundsOf({ min, max }: Chunk, element: Element): Bounds | null {
   const isBytes = element.type === "BYTE_ARRAY" || element.type === "FIXED_LEN_BYTE_ARRAY";
   const isOrdered = !isBytes || ["STRING", "UTF8", "DECIMAL"].includes(annotationOf(element) ?? "");
@@ -110,12 +116,12 @@ function whole(stored: number | bigint): Value {
   return typeof stored === "number" ? stored : integer(stored);
 }
 
-/** Returns null outside the years 1 to 9999. */
+/** Converts ms since 1970 to a timestamp in UTC, or returns null outside the years 1 to 9999. */
 function timestamp(ms: number, precision: DatePart): Timestamp | null {
   return inRange(new Timestamp(ms, 0, precision));
 }
 
-/** Nanoseconds of the day, and the Julian day. */
+/** Converts an INT96 timestamp, which has the nanoseconds of the day and the Julian day. */
 function int96(bytes: Uint8Array): Value {
   const { view } = new Cursor(bytes);
   const days = view.getInt32(8, true) - JULIAN_DAY_OF_1970;

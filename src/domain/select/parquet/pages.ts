@@ -121,7 +121,7 @@ export class PageReader {
     this.dictionary = await dictionaryOf(bytes, entries, this.leaf.element, this.source);
   }
 
-  /** The levels are compressed with the values, and each has its length before it. */
+  /** Decodes a data page of version 1. The levels are compressed with the values, and each has its length before it. */
   private async pageV1(header: z.infer<typeof DATA_V1>, packed: Cursor, plainBytes: number): Promise<Page> {
     const page = new Cursor(this.allocate(plainBytes));
     await decompress(this.chunk.codec, packed.bytes, page.bytes, this.source);
@@ -136,7 +136,7 @@ export class PageReader {
     return await this.pageOf(header, repetition, definition, page);
   }
 
-  /** The levels are never compressed. */
+  /** Decodes a data page of version 2. The levels are never compressed. */
   private async pageV2(header: z.infer<typeof DATA_V2>, packed: Cursor, plainBytes: number): Promise<Page> {
     const page = new Cursor(this.allocate(plainBytes));
     const repetition = page.take(header.repetitionBytes);

@@ -36,7 +36,10 @@ export class QueryMemory implements Disposable {
     this.reservedBytes = bytes;
   }
 
-  /** Call before `bytes` are allocated. Throws Shortage, or OverMaxParquetBlockSize beyond the limit. */
+  /**
+   * Accounts for `bytes` before they are allocated. Throws Shortage if the shared budget has no room now, and
+   * OverMaxParquetBlockSize beyond the query's limit.
+   */
   take(bytes: number): void {
     const needed = this.usedBytes + bytes;
     if (needed > this.limitBytes) {
@@ -51,7 +54,7 @@ export class QueryMemory implements Disposable {
     this.usedBytes = needed;
   }
 
-  /** Call when `bytes` are no longer referenced. The reservation stays, for the next page. */
+  /** Gives back `bytes` that are no longer referenced. The reservation stays, for the next page. */
   give(bytes: number): void {
     assert(bytes <= this.usedBytes, "more memory given back than taken");
     this.usedBytes -= bytes;

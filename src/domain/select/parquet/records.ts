@@ -117,7 +117,10 @@ export class ColumnReader {
     }
   }
 
-  /** `beyond` is negative if the entry begins this list, 0 if it adds an element, and positive inside an element. */
+  /**
+   * Advances and returns the index in the list at this depth. `beyond` is negative if the entry begins this list, 0 if
+   * it adds an element, and positive inside an element.
+   */
   private indexAt(depth: number, beyond: number): number {
     const index = beyond < 0 ? 0 : (this.indexes[depth] as number) + Number(beyond === 0);
     this.indexes[depth] = index;

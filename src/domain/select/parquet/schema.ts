@@ -58,7 +58,10 @@ interface Node {
 
 type Way = Pick<Leaf, "steps" | "defined" | "repeats">;
 
-/** `schema` is the footer's list of schema elements, which `skip` of thrift.ts has measured. */
+/**
+ * Returns the leaf columns of a schema. `schema` is the footer's list of schema elements, which `skip` of thrift.ts has
+ * measured.
+ */
 export function leavesOf(schema: Uint8Array): Leaf[] {
   const root = nodeOf(elementsOf(schema).values(), 0);
   if (root.children.length === 0) throw damaged("it has no columns");
@@ -73,7 +76,10 @@ export function annotationOf(element: Element): string | undefined {
   return element.logical_type?.type ?? element.converted_type;
 }
 
-/** hyparquet decodes whole footers only, so it gets one with this schema and without row groups. */
+/**
+ * Decodes the schema's elements. hyparquet decodes whole footers only, so it gets one with this schema and without row
+ * groups.
+ */
 function elementsOf(schema: Uint8Array): Element[] {
   const listTwoFieldsOn = 0x29;
   const noStructs = 0x0c;
@@ -91,7 +97,7 @@ function elementsOf(schema: Uint8Array): Element[] {
   }
 }
 
-/** The elements are a tree in preorder. */
+/** Builds a tree from elements in preorder. */
 function nodeOf(elements: Iterator<Element, undefined>, depth: number): Node {
   if (depth > DEPTH_MAX) throw tooLarge(`its schema has more than ${DEPTH_MAX} levels`);
 
@@ -139,8 +145,8 @@ function addValue(node: Node, way: Way, leaves: Leaf[]): void {
 }
 
 /**
- * Any other map is read as the list of its entries. A nested key would become JSON text, and with maps as keys of maps
- * its escapes would double at each level.
+ * Returns whether a map's key is a primitive value. Any other map is read as the list of its entries. A nested key
+ * would become JSON text, and with maps as keys of maps its escapes would double at each level.
  */
 function hasPlainKey({ children }: Node): boolean {
   return children.length === 2 && children[0]?.children.length === 0;
@@ -152,7 +158,10 @@ function addMap({ children }: Node, way: Way, leaves: Leaf[]): void {
   addMember(children[1] as Node, "value", entry, leaves);
 }
 
-/** The repeated node wraps the element. In the files of old writers, it is the element itself. */
+/**
+ * Adds the leaves of a list. The repeated node wraps the element. In the files of old writers, it is the element
+ * itself.
+ */
 function addList(list: Node, repeated: Node, way: Way, leaves: Leaf[]): void {
   const [inner] = repeated.children;
   const hasOldName = ["array", `${list.element.name}_tuple`].includes(repeated.element.name);

@@ -8,7 +8,10 @@ import { Float, integer, isNumeric, parseNumber, type Value } from "./value.ts";
 
 export type Numeric = number | bigint | Float;
 
-/** Converts a value to a number. With `untyped`, which CSV needs, strings are parsed. */
+/**
+ * Converts a value to a number. With `untyped`, which CSV needs, strings are parsed. Throws InvalidDataType if the
+ * value is not a number.
+ */
 export function numericOf(value: Value, untyped: boolean): Numeric {
   if (isNumeric(value)) return value;
 
@@ -19,6 +22,7 @@ export function numericOf(value: Value, untyped: boolean): Numeric {
   return parsed;
 }
 
+/** Applies an arithmetic operator. Throws SelectError for a division by zero or an overflow of 64 bits. */
 export function calculate(operator: Arithmetic, a: Numeric, b: Numeric): Numeric {
   if (a instanceof Float || b instanceof Float) {
     const x = floatOf(a);

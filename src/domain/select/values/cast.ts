@@ -27,6 +27,7 @@ export const CAST_TYPES: ReadonlyMap<string, CastType> = new Map<string, CastTyp
   ["timestamp", "timestamp"],
 ]);
 
+/** Converts a value for CAST. NULL and MISSING stay as they are. Throws CastFailed if the conversion is impossible. */
 export function castValue(value: Value, type: CastType): Value {
   if (value === undefined || value === null) return value;
 

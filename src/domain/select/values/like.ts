@@ -13,7 +13,10 @@ export interface LikeMatcher {
   test(text: string): boolean;
 }
 
-/** Compiles a pattern. `escapedBy` is the escape character, or null for none. */
+/**
+ * Compiles a pattern. `escapedBy` is the escape character, or null for none. Throws SelectError if the pattern is too
+ * long or an escape is invalid.
+ */
 export function likeMatcher(pattern: string, escapedBy: string | null): LikeMatcher {
   if (pattern.length > PATTERN_CHARACTERS_MAX) {
     throw new SelectError("LikeInvalidInputs", `A LIKE pattern has at most ${PATTERN_CHARACTERS_MAX} characters.`);

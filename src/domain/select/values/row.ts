@@ -37,7 +37,7 @@ export class InputRow {
     this.value = undefined;
   }
 
-  /** Call before the next record is evaluated. */
+  /** Resets the budget. Call it before the next record is evaluated. */
   renew(): void {
     this.spent = 0;
   }
@@ -84,6 +84,7 @@ export class CsvColumns implements Columns {
     this.anyCase = placesOf((header ?? []).map((name) => name.toLowerCase()));
   }
 
+  /** Compiles a reference to a CSV column. Throws SelectError unless the path names exactly one column. */
   read(path: readonly PathStep[]): Evaluate {
     const steps = withoutRowName(path, this.alias);
     const [first] = steps;
@@ -136,7 +137,10 @@ function placesOf(names: readonly string[]): ColumnIndexes {
 export class JsonColumns implements Columns {
   readonly untyped = false;
 
-  /** `rowName` is the last name of the path in FROM. It also means the row if there is no alias. */
+  /**
+   * Creates the resolver for paths into a record. `rowName` is the last name of the path in FROM. It also means the row
+   * if there is no alias.
+   */
   constructor(
     private readonly alias: string | null,
     private readonly rowName: string | null,

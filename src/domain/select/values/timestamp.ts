@@ -22,7 +22,7 @@ const BASIC = /^(\d{4})(\d{2})(\d{2})T?(?:(\d{2})(\d{2})(?:(\d{2})(?:\.(\d{1,9})
 const MS_MIN = -62_135_596_800_000;
 const MS_MAX = 253_402_300_799_999;
 
-/** Returns null if the text is not a timestamp. */
+/** Parses a timestamp, or returns null if the text is not a valid timestamp. */
 export function parseTimestamp(text: string): Timestamp | null {
   const match = EXTENDED.exec(text) ?? BASIC.exec(text);
   if (match === null) return null;
@@ -57,7 +57,7 @@ function offsetOf(text: string | undefined): number | null {
   return (text.startsWith("-") ? -1 : 1) * (hours * 60 + minutes);
 }
 
-/** Returns null outside the years 1 to 9999. */
+/** Returns the timestamp if it is in the years 1 to 9999, and null otherwise. */
 export function inRange(timestamp: Timestamp): Timestamp | null {
   return timestamp.ms >= MS_MIN && timestamp.ms <= MS_MAX ? timestamp : null;
 }

@@ -263,7 +263,10 @@ class ComparisonJob implements TaskJob {
     return Math.max(0, backoffMs, this.deps.servers.pauseMs(state.target));
   }
 
-  /** Null while a backfill or resync still queues versions, which a comparison would find missing. */
+  /**
+   * Returns a target's finished scans, or null while a backfill or resync still queues versions, which a comparison
+   * would find missing.
+   */
   private finishedScans({ bucket, target }: TargetState): FinishedScans | null {
     const scans = this.deps.backfill.knownScans(bucket).filter(({ arn }) => arn === target.arn);
     const backfill = scans.find(({ kind }) => kind === "backfill");

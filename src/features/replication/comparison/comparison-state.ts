@@ -78,7 +78,10 @@ export type ComparisonVerdict = z.infer<typeof VERDICT>;
 export const TARGET_VERDICT = VERDICT.extend({ bucket: z.string(), arn: z.string() });
 export type TargetVerdict = z.infer<typeof TARGET_VERDICT>;
 
-/** The differences of a running pass count at once, because a pass over a large bucket takes hours. */
+/**
+ * Returns whether a target is equal, differs, or is unknown. The differences of a running pass count at once, because a
+ * pass over a large bucket takes hours.
+ */
 export function verdictOf(comparison: Comparison | undefined, nowMs: number): ComparisonVerdict {
   const endedMs = comparison?.last?.endedMs ?? null;
   const differences = Math.max(differencesIn(comparison?.last ?? null), differencesIn(comparison?.running ?? null));
@@ -148,12 +151,15 @@ export function isPassDue({ running, last, repeats }: Comparison, now: Circumsta
   return hasPassed(delayAfter({ firstMs, maxMs }, repeats), last.endedMs, now.nowMs);
 }
 
-/** Throws QuorumError. */
+/** Reads the stored comparisons of a bucket. Throws QuorumError if too few drives respond. */
 export async function readComparisons(store: Store, bucket: Bucket): Promise<Comparison[]> {
   return comparisonsIn(await DOCUMENT.at(store, pathOf(bucket.name)).read(), bucket);
 }
 
-/** Also drops the comparisons of targets that are not among `arns`. Throws QuorumError. */
+/**
+ * Saves a comparison, and drops the comparisons of targets that are not among `arns`. Throws QuorumError if too few
+ * drives respond.
+ */
 export async function saveComparison(
   store: Store,
   bucket: Bucket,
@@ -166,7 +172,7 @@ export async function saveComparison(
   });
 }
 
-/** Throws QuorumError. */
+/** Removes the stored comparisons of a bucket. Throws QuorumError if too few drives respond. */
 export async function removeComparisons(store: Store, bucket: string): Promise<void> {
   await DOCUMENT.at(store, pathOf(bucket)).remove();
 }
@@ -175,7 +181,7 @@ function pathOf(bucket: string): string {
   return `config/sherd-comparison/${bucket}.json`;
 }
 
-/** The document of an earlier bucket with this name counts as empty. */
+/** Returns the stored comparisons. The document of an earlier bucket with this name counts as empty. */
 function comparisonsIn(stored: z.infer<typeof STORED> | null, bucket: Bucket): Comparison[] {
   return stored?.created === `${bucket.createdNs}` ? stored.targets : [];
 }

@@ -20,7 +20,10 @@ export interface TargetRules {
   readonly nowMs: number;
 }
 
-/** `rows`: the target's versions of the key. Those that only the target has are no gaps. */
+/**
+ * Returns the versions of a key that the target lacks or has with other tags. `rows` are the target's versions. A
+ * version that only the target has is not a gap.
+ */
 export function gapsOf({ key, versions }: ListedKey, rows: readonly RangeRow[], rules: TargetRules): Gap[] {
   const theirs = new Map(rows.map((row) => [row.id, row]));
 
@@ -49,8 +52,9 @@ function historyOf(versions: readonly ListedVersion[], rows: readonly RangeRow[]
 }
 
 /**
- * The rules may have removed a version before a newer one was written, which hides why it was due. So they are also
- * applied to the key as it was when the newest of a run of absent versions was current.
+ * Returns the versions that the target's lifecycle rules may have removed. The rules may have removed a version before
+ * a newer one was written, which hides why it was due. So they are also applied to the key as it was when the newest of
+ * a run of absent versions was current.
  */
 function removedByRules(
   key: string,

@@ -79,7 +79,7 @@ export function identityOf({ versionId, modTimeMs }: ListedVersion): string {
   return versionId === "null" || isDisplacedId(versionId) ? `null@${modTimeMs}` : versionId;
 }
 
-/** Equal for the same tags in any order and encoding. */
+/** Hashes tags, so that their order and encoding do not matter. */
 export function tagsDigest(tagging: string): string {
   if (tagging === "") return "";
 
@@ -97,7 +97,10 @@ export function hashOf(entries: readonly ListedKey[]): string {
   return Bun.hash.xxHash3(JSON.stringify(lines)).toString(36);
 }
 
-/** The target's side. `uptimeMs` is that of this process. Throws QuorumError. */
+/**
+ * Answers a source's request to compare a range of keys. `uptimeMs` is the uptime of this process. Throws QuorumError
+ * if the range cannot be listed.
+ */
 export async function describeRange(
   objects: ObjectContext,
   bucket: Bucket,
@@ -123,7 +126,10 @@ function rowOf(version: ListedVersion): RangeRow {
   return { id: identityOf(version), modTimeMs, isDeleteMarker, sizeBytes, tags: tagsDigest(tagging) };
 }
 
-/** The source's side. Throws RemoteError, with the code BadResponse if the server does not know the call. */
+/**
+ * Asks the target to compare a range of keys. Throws RemoteError, with the code BadResponse if the server does not know
+ * the call.
+ */
 export async function requestRange(
   client: RemoteClient,
   bucket: string,

@@ -160,9 +160,9 @@ export class RangeComparer {
   }
 
   /**
-   * A version that the target once had may have been lost there, or deleted there, or deleted everywhere while this
-   * site was restored from a backup. These look the same. So only two kinds are sent: a version that was never sent,
-   * and one that nobody can have deleted.
+   * Decides whether to ignore, repair or report a gap. A version that the target once had may have been lost there, or
+   * deleted there, or deleted everywhere while this site was restored from a backup. These look the same. So only two
+   * kinds are sent: a version that was never sent, and one that nobody can have deleted.
    */
   private actionFor(
     { key, kind, version: listed }: Gap,
@@ -212,7 +212,10 @@ function coveredBy({ last }: RangeResponse, entries: readonly ListedKey[]): List
   return entries.filter(({ key }) => compareKeys(key, last) <= 0);
 }
 
-/** A version that has changed since the listing is the backlog's concern. */
+/**
+ * Returns whether a version is still as it was listed. A version that has changed since the listing is the backlog's
+ * concern.
+ */
 function isUnchanged(version: StoredVersion, listed: ListedVersion): boolean {
   const isSame = !version.isPurged && Number(version.modTimeNs / 1_000_000n) === listed.modTimeMs;
   return isSame && (version.metaUsr.get(TAGGING_KEY) ?? "") === listed.tagging;

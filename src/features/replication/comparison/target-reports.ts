@@ -21,7 +21,10 @@ export const TARGET_REPORT = COMPARISON.omit({ repeats: true }).extend({
 });
 export type TargetReport = z.infer<typeof TARGET_REPORT>;
 
-/** Throws QuorumError, and if the bucket's targets cannot be read. */
+/**
+ * Reports the backlog, health and comparison of each target of a bucket. Throws QuorumError if too few drives respond,
+ * and also throws if the bucket's targets cannot be read.
+ */
 export async function targetReports(replicator: Replicator, bucket: Bucket): Promise<TargetReport[]> {
   const { ruleCache, backfill, status } = replicator;
   const { objects } = replicator.deps;

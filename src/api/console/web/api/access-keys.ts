@@ -43,7 +43,7 @@ export async function listAccessKeys(user: string): Promise<AccessKey[]> {
   return (await admin("GET", "list-service-accounts", { query })).accounts ?? [];
 }
 
-/** Throws ApiError. */
+/** Deletes an access key. Throws ApiError if the request fails. */
 export async function deleteAccessKey(accessKey: string): Promise<void> {
   await admin("DELETE", "delete-service-account", { query: { accessKey } });
 }

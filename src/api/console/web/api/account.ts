@@ -74,14 +74,20 @@ export class Rights {
     this.statements = (this.policies ?? []).flatMap(({ statements }) => statements);
   }
 
-  /** `action` is like "admin:ListUsers" or "s3:PutObject"; `resource` is "bucket" or "bucket/key". */
+  /**
+   * Returns whether the person's policies allow an action. `action` is like "admin:ListUsers" or "s3:PutObject";
+   * `resource` is "bucket" or "bucket/key".
+   */
   may(action: string, resource = "", prefix = ""): boolean {
     if (isTurnedOff(action)) return false;
     if (action.startsWith("kms:")) return this.mayAnywhere(action); // its resources are keys, not buckets
     return this.policies === null || evaluate(this.policies, this.question(action, resource, prefix)) === "allow";
   }
 
-  /** Like the server, it takes the permission to list objects for that to list versions, unless this is denied. */
+  /**
+   * Returns whether the person may list versions. As on the server, the permission to list objects is enough unless
+   * listing versions is denied.
+   */
   mayListVersions(bucket: string, prefix: string): boolean {
     if (this.policies === null) return true;
 
@@ -146,7 +152,10 @@ function policiesOf({ Policy: document }: Account): Policy[] | null {
   }
 }
 
-/** Assumes that whatever depends on values that only the server knows turns out in the person's favour. */
+/**
+ * Reduces a statement to what the browser can evaluate. Assumes that whatever depends on values that only the server
+ * knows turns out in the person's favour.
+ */
 function optimistic(statement: Statement): Statement[] {
   const isKnown = (key: string): boolean => KNOWN_KEYS.includes(key);
   const conditions = statement.conditions.filter(({ needs }) => needs.every(isKnown));

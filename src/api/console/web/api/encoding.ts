@@ -12,13 +12,13 @@ export function hexOf(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
-/** A string is encoded as UTF-8 first. */
+/** Encodes bytes or text as base64. A string is encoded as UTF-8 first. */
 export function base64Of(content: Uint8Array | string): string {
   const bytes = typeof content === "string" ? new TextEncoder().encode(content) : content;
   return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
 }
 
-/** Without padding. */
+/** Encodes bytes or text as base64url, without padding. */
 export function base64UrlOf(content: Uint8Array | string): string {
   return base64Of(content).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 }

@@ -26,7 +26,7 @@ export function grantOfPolicy(name: string, document: unknown): Grant | null {
   return grant !== undefined && more.length === 0 && name.startsWith(policyNameOf(grant)) ? grant : null;
 }
 
-/** "Reads media/raw/; reads and writes photos". */
+/** Describes grants in words, such as "Reads media/raw/; reads and writes photos". */
 export function grantsText(grants: readonly Grant[]): string {
   const sentences = grants.map(({ bucket, folder, access }) => {
     const path = folder === "" ? bucket : `${bucket}/${folder}`;

@@ -22,7 +22,7 @@ function namesOf(list = ""): string[] {
   return list.split(",").filter(Boolean);
 }
 
-/** The names of the server's own users and groups cannot contain "=". */
+/** Returns whether a name is an LDAP DN. The names of the server's own users and groups cannot contain "=". */
 export function isDirectoryName(name: string): boolean {
   return name.includes("=");
 }
@@ -150,7 +150,10 @@ export async function changePolicies(
     await admin("POST", `idp/${provider}/policy/detach`, { sealed: { ...holder, policies: removed } });
 }
 
-/** Adding members creates the group if necessary. Removing none deletes an empty group. */
+/**
+ * Adds members to a group, or removes them. Adding members creates the group if necessary. Removing none deletes an
+ * empty group.
+ */
 export async function changeMembers(group: string, members: readonly string[], how: "add" | "remove"): Promise<void> {
   await admin("PUT", "update-group-members", { json: { group, members, isRemove: how === "remove" } });
 }

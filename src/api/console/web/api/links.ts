@@ -23,7 +23,10 @@ export interface SharedLink {
   readonly hasOwnKey: boolean;
 }
 
-/** The key's description is the path, which Shared links shows. That of an upload link ends with "/". */
+/**
+ * Creates the access key of a shared link. The key's description is the path, which Shared links shows. That of an
+ * upload link ends with "/".
+ */
 function createLinkKey(path: string, statement: object, expiresMs: number): Promise<Keys> {
   const end = path.endsWith("/") ? "…/" : "…";
   const description = path.length > DESCRIPTION_MAX ? path.slice(0, DESCRIPTION_MAX - 2).toWellFormed() + end : path;
@@ -33,7 +36,8 @@ function createLinkKey(path: string, statement: object, expiresMs: number): Prom
 
 /**
  * Makes a short link to a file, or to a folder if `key` ends with "/". For a file, a person who may not create keys
- * gets a presigned URL with `query` instead, which ends with the session.
+ * gets a presigned URL with `query` instead, which ends with the session. Throws if the file no longer exists, and
+ * ApiError if a request fails.
  */
 export async function createDownloadLink(
   bucket: string,

@@ -148,7 +148,10 @@ export async function keepsVersions(bucket: string): Promise<boolean> {
 
 export type VersionName = Pick<Entry, "key" | "versionId">;
 
-/** Deletes up to 1,000 keys or versions. Returns the delete markers that this made, and the refusals. */
+/**
+ * Deletes up to 1,000 keys or versions. Returns the delete markers that this made, and the refusals. Throws ApiError if
+ * a whole request fails.
+ */
 export async function deleteObjects(bucket: string, names: readonly VersionName[], signal?: AbortSignal) {
   const markers: VersionName[] = [];
   const errors: ApiError[] = [];
@@ -208,7 +211,10 @@ export interface CopyTarget {
   readonly rewrite?: (headers: Record<string, string>) => Record<string, string>;
 }
 
-/** Copies an object or version on the server, with its metadata, tags and encryption, unless it has changed. */
+/**
+ * Copies an object or version on the server, with its metadata, tags and encryption, unless it has changed. Throws
+ * ApiError if the source has changed, if the target may not be replaced, or if a request fails.
+ */
 export async function copyObject(bucket: string, from: Entry, to: CopyTarget, signal?: AbortSignal): Promise<void> {
   const source = {
     "x-amz-copy-source": pathOf(bucket, from.key) + (from.versionId ? `?versionId=${from.versionId}` : ""),
@@ -233,7 +239,10 @@ export async function copyObject(bucket: string, from: Entry, to: CopyTarget, si
   await s3Xml("PUT", to.bucket, { key: to.key, headers: { ...source, ...own, ...guard }, signal });
 }
 
-/** `headers` go with the request that begins the upload, `source` with each part, and `guard` with the completion. */
+/**
+ * Copies a large object with a multipart upload. `headers` go with the request that begins the upload, `source` with
+ * each part, and `guard` with the completion.
+ */
 async function copyInParts(
   size: number,
   { bucket, key }: CopyTarget,
@@ -260,7 +269,10 @@ async function copyInParts(
   }
 }
 
-/** Changes some headers of an object ("" removes one) and replaces its user metadata, unless it has changed. */
+/**
+ * Changes some headers of an object ("" removes one) and replaces its user metadata, unless it has changed. Throws
+ * ApiError if the object has changed or a request fails.
+ */
 export async function replaceMetadata(
   bucket: string,
   entry: Entry,
@@ -287,7 +299,10 @@ export function restoreVersion(bucket: string, version: Entry, signal?: AbortSig
   return copyObject(bucket, version, { bucket, key: version.key, mayReplace: true }, signal);
 }
 
-/** Brings a deleted object back by removing the delete markers on top of it. */
+/**
+ * Brings a deleted object back by removing the delete markers on top of it. Throws if there is no version to restore,
+ * and ApiError if a marker cannot be removed.
+ */
 export async function undelete(bucket: string, key: string): Promise<void> {
   const versions = await versionsOf(bucket, key);
   const newest = versions.findIndex(({ kind }) => kind === "object");

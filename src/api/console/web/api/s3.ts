@@ -28,7 +28,10 @@ export function s3(method: string, bucket: string, { key, ...options }: S3Option
   return send({ ...options, method, path: pathOf(bucket, key), headers });
 }
 
-/** Sends a request and returns the root of its XML. Long operations report errors there, after a status of 200. */
+/**
+ * Sends a request and returns the root of its XML. Long operations report errors there, after a status of 200. Throws
+ * ApiError for these errors too.
+ */
 export async function s3Xml(method: string, bucket: string, options: S3Options = {}): Promise<Element> {
   const response = await s3(method, bucket, options);
   const root = parseXml(await response.text());

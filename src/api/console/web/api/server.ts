@@ -44,7 +44,10 @@ export async function reach(url: string, init: RequestInit): Promise<Response> {
   }
 }
 
-/** Unlike a cookie, local storage is not shared with the other ports of the host. */
+/**
+ * Returns this browser's random id, which is kept in local storage. Unlike a cookie, local storage is not shared with
+ * the other ports of the host.
+ */
 function browserId(): string {
   const id = localStorage.getItem(BROWSER_ID_KEY) ?? crypto.getRandomValues(new Uint32Array(4)).join("-");
   localStorage.setItem(BROWSER_ID_KEY, id);

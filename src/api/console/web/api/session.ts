@@ -159,7 +159,7 @@ async function assumeRole(parameters: Record<string, string>, signer?: Keys): Pr
 
 let recovery: Promise<void> | null = null;
 
-/** Called when the server has refused `keys`. Tries to continue silently, and otherwise marks the session as ended. */
+/** Handles the server's refusal of `keys`. Tries to continue silently, and otherwise marks the session as ended. */
 export function keysRefused(keys: Keys): Promise<void> {
   const before = session.get();
   if (before === null || before.keys !== keys || before.hasEnded) return Promise.resolve();

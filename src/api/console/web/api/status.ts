@@ -3,7 +3,10 @@ import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import type { StatusSummary } from "#base/observe/status/status-summary.ts";
 import { adminQuery } from "./admin.ts";
 
-/** A store of one set can be rebuilt within seconds, so its troubles are followed closely. */
+/**
+ * Returns how often to poll the status. A store of one set can be rebuilt within seconds, so its troubles are followed
+ * closely.
+ */
 function summaryIntervalMs(summary: StatusSummary | Pick<StatusSummary, "state"> | undefined): number {
   const isFollowed = summary !== undefined && "sets" in summary && summary.sets.length === 1;
   return isFollowed && summary.drives.length > 0 ? 1_000 : 5_000;

@@ -34,7 +34,7 @@ const CHARACTER_PX = 6.4;
 /** Narrower shards have no room for a figure. */
 const FIGURE_PX = 34;
 
-/** `trouble` is undefined for a healthy drive. */
+/** Returns the label of a drive's state. `trouble` is undefined for a healthy drive. */
 export function driveStateText(trouble: TroubledDrive | undefined): string {
   return trouble === undefined ? "Healthy" : DRIVE_STATES[trouble.state].text;
 }
@@ -55,7 +55,10 @@ export function healedShare(drive: TroubledDrive | undefined): number | null {
   return total ? Math.min(1, done / total) : null;
 }
 
-/** `seed` chooses the slant of the cuts, which is only decoration. A small band is hidden from screen readers. */
+/**
+ * Draws a band with one segment for each shard. `seed` chooses the slant of the cuts, which is only decoration. A small
+ * band is hidden from screen readers.
+ */
 export function Band({ shards, seed, height }: { shards: readonly Shard[]; seed: number; height: number }) {
   const [ref, width] = useWidth();
   const isLarge = height > 20;
@@ -91,7 +94,10 @@ export function Band({ shards, seed, height }: { shards: readonly Shard[]; seed:
   );
 }
 
-/** Cut `i` is the slanted left edge of shard `i`. The two ends of the band are upright. */
+/**
+ * Computes the shapes of a band's shards. Cut `i` is the slanted left edge of shard `i`. The two ends of the band are
+ * upright.
+ */
 function geometryOf(band: { count: number; seed: number; width: number; height: number; isLarge: boolean }) {
   const { count, seed, width, height, isLarge } = band;
   const top = isLarge ? CAPTION_PX : 0;

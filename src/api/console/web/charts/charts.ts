@@ -30,7 +30,7 @@ const curve = (name: string, colour: Curve["colour"], key: SeriesName): Curve =>
   values: (series) => series[key],
 });
 
-/** "2.31 GiB/s". */
+/** Formats a throughput, such as "2.31 GiB/s". */
 export function formatRate(bytesPerSecond: number): string {
   return `${formatBytes(bytesPerSecond)}/s`;
 }

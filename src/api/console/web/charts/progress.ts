@@ -1,7 +1,7 @@
 /** Texts and shares for the progress of healing and of moves between pools. */
 import { formatDuration } from "../ui/format.ts";
 
-/** "5 hours left". */
+/** Formats the remaining time, such as "5 hours left". */
 export function timeLeft(seconds: number | null): string {
   return seconds === null ? "Estimating the time" : `${formatDuration(1000 * seconds)} left`;
 }

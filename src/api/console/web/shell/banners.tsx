@@ -78,7 +78,10 @@ function useNodeNames(): readonly string[] {
     .map((name) => `${s3Scheme}://${name}`);
 }
 
-/** `nodes` are S3 addresses, which redirect a browser to their console. */
+/**
+ * Shows a banner while the server does not respond. `nodes` are S3 addresses, which redirect a browser to their
+ * console.
+ */
 function Unreachable({ nodes }: { nodes: readonly string[] }) {
   const [isLong, setLong] = useState(false);
   useEffect(() => {

@@ -11,7 +11,10 @@ export function followOtherTabs(): void {
   channel.onmessage = () => location.reload();
 }
 
-/** With `everywhere`, all temporary keys of the person are revoked, including those of other browsers and programs. */
+/**
+ * Ends the session and reloads the page. With `everywhere`, all temporary keys of the person are revoked, including
+ * those of other browsers and programs.
+ */
 export async function signOut({ everywhere = false } = {}): Promise<void> {
   const { keys, kind, revokeType, hasEnded } = session.get() as Session;
   // The cookies go first. Otherwise a request that fails after the revocation would renew the session with them.

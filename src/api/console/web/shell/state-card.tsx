@@ -14,7 +14,10 @@ const TITLES: Readonly<Record<StoreState, string>> = {
   "no-read": "Reads fail",
 };
 
-/** Healthy drives make the data safe only if a disk may fail, which the state alone does not tell. */
+/**
+ * Returns the title for the store's state. Healthy drives make the data safe only if a disk may fail, which the state
+ * alone does not tell.
+ */
 function titleOf(state: StoreState, summary: StatusSummary | undefined): string {
   if (state !== "safe") return TITLES[state];
   if (summary === undefined) return TITLES.degraded;

@@ -49,7 +49,7 @@ class Failures {
     this.first ??= error;
   }
 
-  /** `done` is a participle, such as "deleted". */
+  /** Reports the failures, if there are any, by throwing one Error. `done` is a participle, such as "deleted". */
   throwIfAny(done: string): void {
     if (this.count > 0) throw new Error(`${plural(this.count, "file")} could not be ${done}. ${this.first?.message}`);
   }

@@ -56,7 +56,10 @@ class Clearing {
     }
   }
 
-  /** Old versions go first. Otherwise a run that is cancelled would make them current, and bring deleted files back. */
+  /**
+   * Deletes the bucket's versions, the noncurrent versions first. Otherwise a run that is cancelled would make them
+   * current, and bring deleted files back.
+   */
   async deleteVersions(): Promise<void> {
     await this.deleteWhere((page) => page.filter(({ isLatest }) => !isLatest));
 
@@ -100,7 +103,7 @@ class Clearing {
     this.firstRefusal ||= error.message;
   }
 
-  /** Throws an Error that says what is left and why, unless nothing is. */
+  /** Checks that nothing is left. Otherwise throws an Error that says what is left and why. */
   throwIfAnyIsLeft(): void {
     const reasons = [
       this.locked > 0 && `Object lock kept ${plural(this.locked, "version")}.`,

@@ -20,9 +20,11 @@ export interface Task {
   /** Progress in words. */
   note: string;
   run(signal: AbortSignal): Promise<void>;
-  /** Called when the person gives the task up. */
+  /** Cleans up when the person gives the task up. */
   discard?(): Promise<void>;
-  /** Called before the next run, after `run` has thrown NameTaken. */
+  /**
+   * Applies the person's choice for a name that exists. Called before the next run, after `run` has thrown NameTaken.
+   */
   resolve?(choice: "replace" | "keep both"): void;
 }
 

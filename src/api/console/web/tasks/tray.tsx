@@ -47,7 +47,7 @@ function wordsOfTasks() {
     : { noun: "task", doing: "Running", done: "Finished" };
 }
 
-/** "Uploading 3 files", "Finished 1 of 2 tasks, 1 failed". */
+/** Returns the tray's headline, such as "Uploading 3 files" or "Finished 1 of 2 tasks, 1 failed". */
 function headline(isPaused: boolean): string {
   const { isBusy, totals, failed } = tasks;
   const failures = `${formatCount(failed.size)} failed`;

@@ -71,6 +71,10 @@ export class Upload implements Task {
     this.multipart = undefined;
   }
 
+  /**
+   * Uploads the file, in parts if it is large. Throws NameTaken if the name exists already, an Error if a proxy refuses
+   * the size of the requests, and ApiError for other failed requests.
+   */
   async run(signal: AbortSignal): Promise<void> {
     this.doneBytes = 0;
     try {
@@ -181,7 +185,10 @@ export class Upload implements Task {
     return parts;
   }
 
-  /** Completing the upload would find the conflict too, but only after all bytes have been sent. */
+  /**
+   * Checks early that the name is free. Completing the upload would find the conflict too, but only after all bytes
+   * have been sent.
+   */
   private async refuseExisting(signal: AbortSignal): Promise<void> {
     const head = tasks.request(signal, () => s3("HEAD", this.bucket, { key: this.key, signal }));
     const found = await orElse(head, null, "NoSuchKey", "AccessDenied", "HTTP 404", "HTTP 403");

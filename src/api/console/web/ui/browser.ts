@@ -1,6 +1,6 @@
 /** The clipboard and downloads. Both also work over plain http. */
 
-/** Copies text to the clipboard. */
+/** Copies text to the clipboard. Throws if the browser refuses. */
 export async function copyText(text: string): Promise<void> {
   if (isSecureContext) return await navigator.clipboard.writeText(text);
 

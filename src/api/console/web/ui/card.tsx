@@ -49,7 +49,7 @@ export function Progress({ label, share, note }: { label: string; share: number 
   );
 }
 
-/** 0.628 is "62 %". It rounds down, so that unfinished work never shows 100 %. */
+/** Formats a share as a percentage: 0.628 becomes "62 %". */
 export function formatShare(share: number): string {
   return `${Math.floor(100 * Math.min(1, share))} %`;
 }
@@ -97,7 +97,7 @@ export function Table(props: {
   );
 }
 
-/** "Online" or "Offline". */
+/** Shows "Online" or "Offline". */
 export function OnlineTag({ isOnline }: { isOnline: boolean }) {
   return <span className={classes("tag", isOnline ? "green" : "red")}>{isOnline ? "Online" : "Offline"}</span>;
 }

@@ -11,7 +11,7 @@ export const CLOCK_WITH_SECONDS = new Intl.DateTimeFormat(LOCALE, { timeStyle: "
 export const DAY = new Intl.DateTimeFormat(LOCALE, { day: "numeric", month: "short" });
 const DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: "medium" });
 
-/** 1234567 is "1.18 MiB": IEC units, three digits. */
+/** Formats a size in IEC units with three digits: 1234567 becomes "1.18 MiB". */
 export function formatBytes(bytes: number): string {
   let value = bytes;
   let unit = 0;
@@ -26,22 +26,22 @@ function decimalsOf(value: number): number {
   return Math.abs(value) >= 9.995 ? 1 : 2;
 }
 
-/** "+1.90 TiB" or "−410 GiB". */
+/** Formats a change of size, such as "+1.90 TiB" or "−410 GiB". */
 export function formatChange(bytes: number): string {
   return `${bytes < 0 ? "−" : "+"}${formatBytes(Math.abs(bytes))}`;
 }
 
-/** 1234 is "1,234". */
+/** Formats a count: 1234 becomes "1,234". */
 export function formatCount(count: number): string {
   return NUMBER.format(count);
 }
 
-/** "1 bucket", "1,200 buckets". */
+/** Formats a count with its noun, such as "1 bucket" or "1,200 buckets". */
 export function plural(count: number, one: string, many = `${one}s`): string {
   return `${formatCount(count)} ${count === 1 ? one : many}`;
 }
 
-/** "Today, 11:04", "16 Dec, 09:15", or "3 Mar 2021", in the browser's time zone. */
+/** Formats a time in the browser's time zone: "Today, 11:04", "16 Dec, 09:15", or "3 Mar 2021". */
 export function formatTime(timeMs: number): string {
   const time = new Date(timeMs);
   const midnight = (date: Date): number => new Date(date).setHours(0, 0, 0, 0);
@@ -65,7 +65,7 @@ export function formatMoment(timeMs: number): string {
     .replace(", ", " at ");
 }
 
-/** "40 seconds", "5 minutes", "3 hours", "41 days". */
+/** Formats a duration, such as "40 seconds", "5 minutes", "3 hours" or "41 days". */
 export function formatDuration(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000));
   if (seconds < 90) return plural(seconds, "second");

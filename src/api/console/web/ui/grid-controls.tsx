@@ -15,7 +15,10 @@ export interface GridProps<Row> {
   onDrag?: (row: Row) => void;
 }
 
-/** `steps` says for the arrows and the page keys by how many rows they move the focus. */
+/**
+ * Returns the handlers for selecting, opening and moving between the rows of a grid. `steps` says for the arrows and
+ * the page keys by how many rows they move the focus.
+ */
 export function useGridControls<Row>(
   { rows, keyOf, onOpen, current, selection, onDrag }: GridProps<Row>,
   steps: Readonly<Record<string, number>>,
@@ -24,7 +27,7 @@ export function useGridControls<Row>(
   const lastToggled = useRef(0);
   const selectAll = (isOn: boolean) => selection?.onChange(new Set(isOn ? rows.map(keyOf) : []));
 
-  /** With `isRange`, all rows since the last toggled one follow. */
+  /** Selects or deselects a row. With `isRange`, all rows since the last toggled one follow. */
   const toggle = (index: number, isRange: boolean) => {
     const keys = new Set(selection?.keys);
     const isOn = !keys.has(keyOf(rows[index] as Row));

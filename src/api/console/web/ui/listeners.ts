@@ -18,7 +18,7 @@ export function useListener<Type extends keyof WindowEventMap>(
   }, [type, isOn]);
 }
 
-/** While `isOn`, the browser asks before it leaves the page. */
+/** Makes the browser ask before it leaves the page, while `isOn` is true. */
 export function useLeaveWarning(isOn: boolean): void {
   useListener("beforeunload", (event) => event.preventDefault(), isOn);
 }

@@ -84,7 +84,7 @@ export interface Tab extends Link {
   readonly count?: ReactNode;
 }
 
-/** Tabs are links, so that each has an address. */
+/** Shows a row of tabs. Tabs are links, so that each has an address. */
 export function Tabs({ label, tabs, current }: { label: string; tabs: readonly Tab[]; current: string }) {
   return (
     <nav className="tabs" aria-label={label}>

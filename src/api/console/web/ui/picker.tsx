@@ -5,7 +5,7 @@ import { formatCount, matchesFilter, visibleName } from "./format.ts";
 
 const SHOWN_MAX = 50;
 
-/** Enter in its filter ticks the exact match, or else the first one. */
+/** Lets the person choose several names. Enter in the filter ticks the exact match, or else the first match. */
 export function Picker(props: {
   label: string;
   names: readonly string[];

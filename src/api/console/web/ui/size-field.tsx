@@ -20,7 +20,7 @@ export function sizeOf(bytes: number | null, emptyUnit: Unit): Size {
   return sizes.findLast((size) => Number(size.text) >= 1 && bytesOf(size) === bytes) ?? { text: "0", unit: "B" };
 }
 
-/** Returns null for an empty text, and NaN for one that is not a size. */
+/** Converts a size to bytes. Returns null for an empty text, and NaN for one that is not a size. */
 export function bytesOf({ text, unit }: Size): number | null {
   if (text === "") return null;
 

@@ -9,7 +9,7 @@ import { ApiError, messageOf } from "../api/errors.ts";
 import { Button, CopyButton, Icon } from "./controls.tsx";
 import { formatMoment, visibleName } from "./format.ts";
 
-/** Grey rows. They appear only after 150 ms. */
+/** Shows grey placeholder rows, which appear only after 150 ms. */
 export function Loading() {
   return (
     <div className="skeleton" role="progressbar" aria-label="Loading">
@@ -50,7 +50,9 @@ export function Failure({ error, needs, retry }: { error: unknown; needs?: strin
   );
 }
 
-/** `needs` is like "s3:GetObject on photos/a.jpg". */
+/**
+ * Explains what the person's policies say about a missing permission. `needs` is like "s3:GetObject on photos/a.jpg".
+ */
 function Why({ needs }: { needs: string }) {
   const [, action, resource = ""] = /^(\w+:\w+)(?: on (.*))?$/s.exec(needs) ?? [];
   const rights = useRights();

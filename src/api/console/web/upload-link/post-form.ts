@@ -16,7 +16,10 @@ export interface UploadGrant {
   readonly fields: Readonly<Record<string, string>>;
 }
 
-/** Returns null for a link that is incomplete. Anyone can make one up: only the server checks its signature. */
+/**
+ * Parses the parameters of an upload link. Returns null for a link that is incomplete. Anyone can make one up: only the
+ * server checks its signature.
+ */
 export function grantOf(params: URLSearchParams): UploadGrant | null {
   const policy = params.get("policy") ?? "";
   const signature = params.get("signature") ?? "";

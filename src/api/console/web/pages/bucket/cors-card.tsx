@@ -166,7 +166,10 @@ function wordsOf(text: string): string[] {
   return text.split(/[\s,]+/).filter((word) => word !== "");
 }
 
-/** A browser sends its origin in one form only. The server would store any other, and it would never match. */
+/**
+ * Returns an error text unless all origins are valid. A browser sends its origin in one form only. The server would
+ * store any other, and it would never match.
+ */
 function originsProblem(text: string): string | null {
   const isOrigin = (word: string): boolean => {
     if (word.includes("*")) return /^[^*]*\*[^*/]*$/.test(word);

@@ -4,7 +4,10 @@ import { ApiError, orElse } from "../../api/errors.ts";
 import { s3, s3Xml } from "../../api/s3.ts";
 import { element, parseXml } from "../../api/xml.ts";
 
-/** `setting` is the query key, such as "lifecycle". Returns null if the bucket has no such document. */
+/**
+ * Reads the XML document of a bucket setting. `setting` is the query key, such as "lifecycle". Returns null if the
+ * bucket has no such document.
+ */
 export function readSetting(bucket: string, setting: string): Promise<Element | null> {
   return s3Xml("GET", bucket, { query: { [setting]: "" } }).catch(nullIfUnset);
 }

@@ -26,13 +26,13 @@ const NO_RULES = {
   text: "A rule notifies a webhook, a queue or a database when files change.",
 };
 
-/** "arn:minio:sqs::orders:kafka" is "orders (kafka)". */
+/** Returns the display name of a target: "arn:minio:sqs::orders:kafka" becomes "orders (kafka)". */
 function targetName(arn: string): string {
   const [id, type] = arn.split(":").slice(-2);
   return id === "_" ? `${type}` : `${id} (${type})`;
 }
 
-/** The server ignores the region in an ARN. */
+/** Returns whether two ARNs name the same target. The server ignores the region in an ARN. */
 function isSameTarget(arn: string, other: string): boolean {
   return targetName(arn) === targetName(other);
 }

@@ -157,7 +157,7 @@ export function EditRule({ bucket, rule, onClose }: { bucket: string; rule: Elem
   );
 }
 
-/** `days` is null if old versions are left alone. */
+/** Shows the fields for removing old versions. `days` is null if old versions are left alone. */
 function OldVersionFields({ days, onChange }: { days: string | null; onChange: (days: string | null) => void }) {
   return (
     <>

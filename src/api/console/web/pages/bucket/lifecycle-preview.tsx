@@ -24,7 +24,7 @@ export function RuleSentence({ rule, state }: { rule: Element; state: BucketStat
   );
 }
 
-/** `rule` is XML. A person who may not ask for a dry run gets none. */
+/** Shows a dry run of a lifecycle rule. `rule` is XML. A person who may not ask for a dry run gets none. */
 export function Preview({ bucket, rule }: { bucket: string; rule: string }) {
   return useRights().may("admin:DataUsageInfo") && <DryRun key={rule} bucket={bucket} rule={rule} />;
 }
@@ -67,7 +67,10 @@ function DryRun({ bucket, rule }: { bucket: string; rule: string }) {
   );
 }
 
-/** "permanently delete 1,204 files or versions (9.80 GiB), abort 2 uploads", or "". */
+/**
+ * Describes the effects of a dry run, such as "permanently delete 1,204 files or versions (9.80 GiB), abort 2 uploads".
+ * Returns "" if there are none.
+ */
 function effectsOf({ versions, bytes, markersAdded, uploads, transitions, held }: LifecycleCounts): string {
   const removed = plural(versions, "file or version", "files or versions");
   const effects = [

@@ -6,7 +6,7 @@ import { useSetting, xmlOf } from "./documents.ts";
 import type { BucketState } from "./lifecycle-words.ts";
 import { parseRule } from "./lifecycle-xml.ts";
 
-/** The rule `edited` is left out of the bucket's rules. */
+/** Loads a bucket's versioning and lifecycle rules, without the rule `edited`. */
 export function useBucketState(bucket: string, edited?: Element): BucketState {
   const details = useBucketDetails(bucket);
   const mayReadVersioning = useRights().may("s3:GetBucketVersioning", bucket);
@@ -27,7 +27,7 @@ export function useBucketState(bucket: string, edited?: Element): BucketState {
   };
 }
 
-/** `root` is a VersioningConfiguration. */
+/** Returns the prefixes that a VersioningConfiguration excludes from versioning. */
 export function excludedPrefixesOf(root: Element | null | undefined): string[] {
   return childrenOf(root, "ExcludedPrefixes").map((one) => textOf(one, "Prefix"));
 }

@@ -136,7 +136,7 @@ function removesAllOld({ noncurrent }: Rule): boolean {
   return noncurrent !== null && noncurrent.newerKept === null;
 }
 
-/** A delete marker matches no tag and every size. */
+/** Returns whether a rule covers the delete markers below a prefix. A delete marker matches no tag and every size. */
 function reachesMarkers(rule: Rule, { prefix }: Filter): boolean {
   return rule.filter.tags.length === 0 && prefix.startsWith(rule.filter.prefix);
 }

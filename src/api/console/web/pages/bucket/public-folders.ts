@@ -21,7 +21,7 @@ function allowsAnyone({ Effect, Principal }: Statement): boolean {
   return Effect === "Allow" && listOf(typeof Principal === "string" ? Principal : Principal?.AWS).includes("*");
 }
 
-/** Other statements are only changed in the editor. */
+/** Returns whether a statement only lets anyone download. Other statements are only changed in the editor. */
 function isPlainDownload(statement: Statement): boolean {
   return (
     allowsAnyone(statement) && statement.Condition === undefined && listOf(statement.Action).join() === "s3:GetObject"

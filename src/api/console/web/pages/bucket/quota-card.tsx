@@ -70,7 +70,10 @@ export function QuotaCard({ bucket }: { bucket: string }) {
   );
 }
 
-/** Returns null while the bucket has not been counted, and if the person may not see its size. */
+/**
+ * Reads the size of a bucket in bytes. Returns null while the bucket has not been counted, and if the person may not
+ * see its size.
+ */
 async function readUsedBytes(bucket: string): Promise<number | null> {
   const { Buckets } = await admin("GET", "accountinfo", { query: { bucket } });
   const info = Buckets?.[0];

@@ -16,7 +16,7 @@ const SWITCHES = {
 export type Switch = keyof typeof SWITCHES;
 export const SWITCH_NAMES = Object.keys(SWITCHES) as Switch[];
 
-/** The Role of older documents names the target of all rules. */
+/** Returns the ARN of a rule's target. The Role of older documents names the target of all rules. */
 export function arnOf(rule: Element): string {
   return textOf(rule.parentElement ?? undefined, "Role") || textOf(rule, "Destination", "Bucket");
 }
@@ -65,7 +65,10 @@ export function putRule(bucket: string, { id, arn, prefix, enabled }: NewRule): 
   });
 }
 
-/** A Role would redirect the new rule too, so each rule names its target itself. Several rules need priorities. */
+/**
+ * Returns a rule's XML with an explicit target and priority. A Role would redirect the new rule too, so each rule names
+ * its target itself. Several rules need priorities.
+ */
 function selfContained(rule: Element): string {
   if (textOf(rule, "Destination", "Bucket") === arnOf(rule) && textOf(rule, "Priority") !== "") return xmlOf(rule);
 

@@ -113,7 +113,7 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
   );
 }
 
-/** An ARN ends with the bucket that the target had when it was added. */
+/** Returns a target's display name. An ARN ends with the bucket that the target had when it was added. */
 function targetName(arn: string, target: Target | undefined): string {
   return target === undefined ? `${arn.split(":").at(-1)}` : `${target.endpoint}/${target.targetbucket}`;
 }

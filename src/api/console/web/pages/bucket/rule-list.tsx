@@ -163,7 +163,7 @@ function XmlDialog({ bucket, setting, rule, preview, denied, onClose }: RuleDial
   );
 }
 
-/** "All files", or "Files starting with tmp/". */
+/** Describes a prefix: "All files", or "Files starting with tmp/". */
 export function Scope({ prefix }: { prefix: string }) {
   if (prefix === "") return "All files";
 

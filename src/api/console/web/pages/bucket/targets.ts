@@ -65,7 +65,10 @@ export function targetBody({ address, region, bucket, accessKey, secretKey }: Re
   };
 }
 
-/** Makes `there` replicate to `bucket`, which it reaches at `address`, with a new access key for that bucket alone. */
+/**
+ * Makes `there` replicate to `bucket`, which it reaches at `address`, with a new access key for that bucket alone.
+ * Throws if a request fails, after deleting the new key.
+ */
 export async function replicateBack(
   { bucket, address }: Pick<RemoteBucket, "bucket" | "address">,
   there: RemoteBucket,

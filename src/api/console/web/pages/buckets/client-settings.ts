@@ -31,7 +31,7 @@ function credentialsOf(c: Connection): [name: string, value: string][] {
   ];
 }
 
-/** Some SDKs read AWS_REGION, and others AWS_DEFAULT_REGION. */
+/** Returns the environment variables for an SDK. Some SDKs read AWS_REGION, and others AWS_DEFAULT_REGION. */
 function variablesOf(c: Connection): [name: string, value: string][] {
   return [...credentialsOf(c), ["AWS_REGION", c.region], ["AWS_ENDPOINT_URL", c.endpoint], ["S3_BUCKET", c.bucket]];
 }

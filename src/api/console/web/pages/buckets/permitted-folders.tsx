@@ -26,7 +26,7 @@ export function usePermittedFolders(): string[] {
   });
 }
 
-/** With `bucket`, only the folders in it. */
+/** Lists the folders that the person may open, in `bucket` or else in all buckets. */
 export function PermittedFolders({ bucket }: { bucket?: string }) {
   const folders = usePermittedFolders().filter((path) => bucket === undefined || path.startsWith(`${bucket}/`));
   if (folders.length === 0) return null;

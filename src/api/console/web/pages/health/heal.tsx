@@ -46,7 +46,7 @@ function withItems(tally: Tally, items: readonly HealResult[]): Tally {
   };
 }
 
-/** "Healed", "1 corrupt, 2 offline", or the server's error. */
+/** Describes the result of a heal: "Healed", "1 corrupt, 2 offline", or the server's error. */
 function outcomeOf(item: HealResult): string {
   const states = Map.groupBy(
     item.after.drives.filter(({ state }) => state !== "ok"),

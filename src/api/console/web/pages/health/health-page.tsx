@@ -215,7 +215,10 @@ function Advice({ text }: { text: string }) {
   );
 }
 
-/** A small drive is rebuilt between two looks at it, so the end of a rebuild stays on the page for a while. */
+/**
+ * Shows a recently finished rebuild. A small drive is rebuilt between two looks at it, so the end of a rebuild stays on
+ * the page for a while.
+ */
 function Rebuilt() {
   const finished = useEvents().data?.find(({ kind }) => kind === "rebuild finished");
   if (finished === undefined || Date.now() - finished.timeMs > REBUILT_SHOWN_MS) return null;

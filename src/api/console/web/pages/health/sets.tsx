@@ -21,7 +21,7 @@ interface Props {
   info: ServerInfo | undefined;
 }
 
-/** "Set 2", or "Pool 1, set 2" if there are several pools. */
+/** Returns a set's title: "Set 2", or "Pool 1, set 2" if there are several pools. */
 export function setTitle({ sets }: StatusSummary, { pool, set }: Pick<SetRow, "pool" | "set">): string {
   return sets.some((one) => one.pool !== pool) ? `Pool ${pool + 1}, set ${set + 1}` : `Set ${set + 1}`;
 }
@@ -80,7 +80,10 @@ function isTroubled(summary: StatusSummary, set: SetRow): boolean {
   return shardsOf(summary, set).some(({ trouble }) => trouble !== undefined);
 }
 
-/** Of many sets, the weakest are shown. While any drive is in trouble, all healthy sets are folded away. */
+/**
+ * Chooses which sets to show and which to fold away. Of many sets, the weakest are shown. While any drive is in
+ * trouble, all healthy sets are folded away.
+ */
 function arrangeSets(summary: StatusSummary): { shown: readonly SetRow[]; folded: readonly SetRow[] } {
   if (summary.sets.length <= SETS_SHOWN) return { shown: summary.sets, folded: [] };
 

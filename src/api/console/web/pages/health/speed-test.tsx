@@ -68,7 +68,7 @@ function networkRows(lines: readonly SpeedLine[]): TableRow[] {
   return nodes.map(({ endpoint, tx, rx }) => [endpoint, hostOf(endpoint), formatRate(tx), formatRate(rx)]);
 }
 
-/** A node or drive that fails does not fail the test. */
+/** Collects the errors of single nodes and drives, which do not fail the test as a whole. */
 function errorsOf(lines: readonly SpeedLine[]): string[] {
   const all = lines.flatMap(({ endpoint, string, PUTStats, drivePerf = [], nodeResults = [] }) => [
     [hostOf(endpoint), string],

@@ -26,7 +26,7 @@ import { Empty, Failure, Loaded } from "../../ui/states.tsx";
 import { usePermissionFields } from "./grant-fields.tsx";
 import { NameTags, Status } from "./name-tags.tsx";
 
-/** The admin API describes groups one by one, so only those in view are read. */
+/** Loads one group. The admin API describes groups one by one, so only those in view are read. */
 function useGroup(name: string) {
   return useQuery(groupQuery(name));
 }

@@ -94,7 +94,7 @@ function PermissionFields({ value, onChange }: { value: Permissions; onChange: (
   );
 }
 
-/** `user` is "" for the signed-in person. */
+/** Shows the dialog that creates an access key. `user` is "" for the signed-in person. */
 export function NewKeyDialog({ user, onClose }: { user: string; onClose: () => void }) {
   const [bucket] = useBucketNames();
   const [name, setName] = useState("");

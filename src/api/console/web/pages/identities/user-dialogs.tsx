@@ -18,7 +18,7 @@ import { SecretField } from "./secret-field.tsx";
 const KEYS_NAMED_MAX = 10;
 const NAME_TAKEN = "A user with this name exists.";
 
-/** Without `user`, it creates one. */
+/** Shows the dialog that edits `user`, or that creates a user if none is given. */
 export function UserDialog({ user, onClose }: { user?: User; onClose: () => void }) {
   const [created, setCreated] = useState<Keys>();
 
@@ -145,7 +145,9 @@ export function DeleteUserDialog({ name, onClose }: { name: string; onClose: () 
   );
 }
 
-/** `keys` is undefined if they are not known. */
+/**
+ * Returns a sentence on the access keys and links that end with their user. `keys` is undefined if they are not known.
+ */
 function fateOfKeys(keys: readonly AccessKey[] | undefined): string {
   if (keys === undefined) return "All their access keys and shared links end.";
   if (keys.length === 0) return "";

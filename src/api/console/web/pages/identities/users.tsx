@@ -95,7 +95,7 @@ export function UserList() {
   );
 }
 
-/** The panel shows the first two as buttons. */
+/** Returns the actions for a user. The panel shows the first two as buttons. */
 function actionsOf(user: User, rights: Rights, open: OpenDialog): Action[] {
   const { name, isEnabled } = user;
   const verb = isEnabled ? "Disable" : "Enable";

@@ -195,7 +195,7 @@ function download({ bucket, prefix, entries }: Subject, one: Entry | undefined):
   return downloadMany(bucket, one?.key === prefix ? splitKey(prefix)[0] : prefix, keys);
 }
 
-/** A few files that can be restored are deleted without a question. */
+/** Deletes the selection after a confirmation, which is skipped for a few files that can be restored. */
 async function remove(subject: Subject, open: OpenDialog): Promise<void> {
   const { bucket, entries, what, onStarted } = subject;
   const canUndo = await keepsVersions(bucket);

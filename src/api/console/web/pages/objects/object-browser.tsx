@@ -109,7 +109,7 @@ function useView(bucket: string, prefix: string): ListingView {
 
 type Paging = ReturnType<typeof usePaging>;
 
-/** S3 lists by name only, so any other order needs the whole folder. */
+/** Tracks how much of a folder to load. S3 lists by name only, so any other order needs the whole folder. */
 function usePaging(view: ListingView) {
   const [{ loading, isSorted }, setState] = useStateOfView(view, UNSORTED);
 
@@ -296,7 +296,7 @@ function EntryActions({ entry, actionsOf }: { entry: Entry; actionsOf: ActionsOf
   );
 }
 
-/** "2 folders, 14 files", or how far a listing or a search has come. */
+/** Describes a folder's size, such as "2 folders, 14 files", or how far a listing or a search has come. */
 function countText(view: ListingView, listing: Listing, rows: readonly Entry[]): string {
   if (view.isSearch) return `${formatCount(listing.seen)} seen, ${formatCount(rows.length)} found`;
   if (!listing.isComplete) return `${formatCount(rows.length)} and more`;

@@ -83,7 +83,10 @@ async function exists(rights: Rights, bucket: string, key: string): Promise<bool
   return first !== undefined && (key.endsWith("/") || first.key === key);
 }
 
-/** Throws FieldError if the target's bucket is missing, or if one of the first files would be refused there. */
+/**
+ * Checks the target of a copy or move. Throws FieldError if the target's bucket is missing, or if one of the first
+ * files would be refused there.
+ */
 async function checkTarget(rights: Rights, { entries, prefix, to }: Transfer): Promise<void> {
   try {
     if (await keepsVersions(to.bucket)) return;

@@ -39,7 +39,10 @@ function tableFormatOf({ entry: { key }, contentType }: PreviewProps): TableForm
   return contentType.endsWith("parquet") ? "parquet" : null;
 }
 
-/** The server reads the archive's directory, so the size of the archive does not matter. */
+/**
+ * Lists the members of a zip archive. The server reads the archive's directory, so the size of the archive does not
+ * matter.
+ */
 function Zip(props: PreviewProps) {
   const { bucket, entry } = props;
   const prefix = `${entry.key}/`;
@@ -66,7 +69,7 @@ function Zip(props: PreviewProps) {
   );
 }
 
-/** A file of an unknown kind is shown if its content is text. */
+/** Previews a text file. A file of an unknown kind is shown if its content is text. */
 function Text({ bucket, entry, kind }: PreviewProps & { kind: FileKind }) {
   const { key, size, etag } = entry;
   const { data, isPending } = useQuery({

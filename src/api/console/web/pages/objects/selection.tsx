@@ -18,7 +18,9 @@ function everythingIn({ prefix, filter }: ListingView): Entry {
   return { key: prefix + filter, kind: "folder", size: 0, modifiedMs: Number.NaN, etag: "", isLatest: true };
 }
 
-/** The selection belongs to one view: rows that are no longer shown must not stay selected. */
+/**
+ * Tracks the selected rows. The selection belongs to one view: rows that are no longer shown must not stay selected.
+ */
 export function useSelection(view: ListingView, rows: readonly Entry[] | undefined) {
   const [chosen, select] = useStateOfView<Chosen>(view, NONE);
   const isEverything = chosen === "everything";

@@ -11,7 +11,10 @@ export type Counting<T> = Outcome & {
   readonly restart: () => void;
 };
 
-/** Starts at once. It is no query, because every change in the console would start a query from the beginning. */
+/**
+ * Starts `count` at once, and returns its state and latest totals. It is no query, because every change in the console
+ * would start a query from the beginning.
+ */
 export function useCounting<T>(count: (signal: AbortSignal) => AsyncIterable<T>): Counting<T> {
   const [outcome, setOutcome] = useState<Outcome>({ state: "running" });
   const [latest, setLatest] = useState<T>();

@@ -74,7 +74,10 @@ async function readPage(view: ListingView, from: Query, signal: AbortSignal) {
   return { rows, versionCounts, seen: entries.length, lastKey, next };
 }
 
-/** A search reads on by itself until it ends or is stopped. It is not repeated unless the person asks. */
+/**
+ * Loads a listing page by page. A search reads on by itself until it ends or is stopped. It is not repeated unless the
+ * person asks.
+ */
 export function useListing(view: ListingView, loading: Loading) {
   const permission = useListPermission(view);
   const query = useInfiniteQuery({

@@ -59,7 +59,7 @@ function lint(text: string): Diagnostic[] {
   }));
 }
 
-/** `name` is "" for a new policy, and `stored` is then the text to start from. */
+/** Shows the editor of a policy. `name` is "" for a new policy, and `stored` is then the text to start from. */
 export function PolicyEditor({ name, stored }: { name: string; stored: string }) {
   const text = useStore(drafts).get(name) ?? stored;
   const isChanged = text !== stored || name === "";

@@ -24,7 +24,9 @@ export function Difference({ before, after }: { before: string; after: string })
   );
 }
 
-/** `onRestore` gets the text of an earlier document, to put it into the editor. */
+/**
+ * Shows the earlier documents of a policy. `onRestore` gets the text of an earlier document, to put it into the editor.
+ */
 export function PolicyHistory(props: { name: string; stored: string; onRestore: (text: string) => void }) {
   const { name, stored, onRestore } = props;
   const history = useQuery(adminQuery("sherd/policy-history", { name }));

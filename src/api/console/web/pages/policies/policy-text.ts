@@ -74,7 +74,10 @@ function syntaxMistake(text: string, { message }: SyntaxError): Mistake {
   return { from, to, message: `This is not valid JSON: ${message.replace(/ in JSON at.*/s, "")}` };
 }
 
-/** The mistake is located at the word that the server's message quotes, or else at the statement's brace. */
+/**
+ * Validates one statement, and returns its mistake or null. The mistake is located at the word that the server's
+ * message quotes, or else at the statement's brace.
+ */
 function mistakeOfStatement(text: string, span: Span, kind: PolicyKind): Mistake | null {
   const statement = text.slice(span.from, span.to);
   const message = problemOf(`{"Version":"2012-10-17","Statement":[${statement}]}`, kind);

@@ -27,7 +27,10 @@ function speedOptions(current: number): [string, string][] {
   ];
 }
 
-/** The server accepts a rebalance that has nothing to move, and ends it at once. The page would show no trace of it. */
+/**
+ * Starts a rebalance, and throws if nothing needs to move. The server accepts a rebalance that has nothing to move, and
+ * ends it at once. The page would show no trace of it.
+ */
 async function startRebalance(): Promise<void> {
   await admin("POST", "rebalance/start");
 
@@ -103,7 +106,7 @@ export function PoolsPage() {
   );
 }
 
-/** A resize gives its own orders, and has its own card. */
+/** Shows the card of a pool with its actions. A resize gives its own orders, and has its own card. */
 function Pool({ pool, isOnly, isResizing }: { pool: PoolMoveFacts; isOnly: boolean; isResizing: boolean }) {
   const { index, argument, state, totalBytes, freeBytes, drain, rebalance } = pool;
   const denied = useRights().denied("admin:Decommission");
@@ -173,7 +176,7 @@ function Pool({ pool, isOnly, isResizing }: { pool: PoolMoveFacts; isOnly: boole
   );
 }
 
-/** "1,200 versions (3.10 GiB)". */
+/** Formats an amount of data, such as "1,200 versions (3.10 GiB)". */
 function amountOf(versions: number | null, bytes: number): string {
   return versions === null ? formatBytes(bytes) : `${plural(versions, "version")} (${formatBytes(bytes)})`;
 }

@@ -91,7 +91,10 @@ interface LagProps {
   readonly comparison: Verdict | undefined;
 }
 
-/** An empty queue alone is not "In sync": a comparison must have found the target complete. */
+/**
+ * Shows the replication state as a tag. An empty queue alone is not "In sync": a comparison must have found the target
+ * complete.
+ */
 export function Lag({ pending, failed, seconds, isBacklogComplete, comparison }: LagProps) {
   if (failed > 0) return <span className="tag red">{formatCount(failed)} refused</span>;
   if (comparison?.state === "differs")

@@ -14,7 +14,7 @@ import { addressProblem, useRemoteFields } from "./remote-fields.tsx";
 
 const BUCKETS_NAMED_MAX = 20;
 
-/** `name` is that of this site. */
+/** Reads the list of sites. The response's `name` is the name of this site. */
 function readSiteInfo() {
   return admin("GET", "site-replication/info");
 }

@@ -244,7 +244,10 @@ async function save(id: string, kind: Kind, changes: Values): Promise<void> {
   }
 }
 
-/** The server names the key whose value it refuses, or the list of destinations that does not have the address. */
+/**
+ * Finds the field that a refusal is about. The server names the key whose value it refuses, or the list of destinations
+ * that does not have the address.
+ */
 function refusedField(kind: Kind, message: string): FieldError | null {
   const [, named, wanted] = /the value of '(\w+)' (must be .*)/.exec(message) ?? [];
   const addressKey = kind === "alert_mail" ? "server" : "endpoint";

@@ -19,7 +19,7 @@ import { needsRestart } from "./restart.ts";
 
 type Values = Readonly<Record<string, string>>;
 
-/** `subSystem` must have a form. */
+/** Returns the form of a sub-system, which must be in CONFIG_FORMS. */
 export function formOf(subSystem: string): ConfigForm {
   return CONFIG_FORMS[subSystem] as ConfigForm;
 }
@@ -213,7 +213,10 @@ export function EntryDialog(props: {
   );
 }
 
-/** The server enables a target with any change that does not say otherwise. */
+/**
+ * Returns the `enable` value that keeps an entry's state. The server enables a target with any change that does not say
+ * otherwise.
+ */
 function stateToKeep(entry: ConfigEntry | undefined): Values {
   if (entry === undefined) return { enable: "on" };
   return isEnabled(entry.values) || "enable" in entry.variables ? {} : { enable: "off" };

@@ -45,7 +45,9 @@ export function lineOf(id: string, values: Readonly<Record<string, string>>): st
   return [id, ...Object.entries(values).map(([key, value]) => `${key}="${value.replace(/["\\]/g, "\\$&")}"`)].join(" ");
 }
 
-/** A provider is enabled unless it says otherwise. The other entries always say it. */
+/**
+ * Returns whether an entry is enabled. A provider is enabled unless it says otherwise. The other entries always say it.
+ */
 export function isEnabled(values: ConfigEntry["values"]): boolean {
   return !/^(?:off|false|0|disabled)$/i.test(values["enable"] ?? "");
 }

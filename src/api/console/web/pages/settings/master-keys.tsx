@@ -67,7 +67,10 @@ export function MasterKeys() {
   );
 }
 
-/** The scan reads the metadata of every object, so the scan starts only on request. */
+/**
+ * Offers a scan for the master keys in use. The scan reads the metadata of every object, so the scan starts only on
+ * request.
+ */
 function KeyUsage() {
   const [scans, setScans] = useState(0);
 

@@ -12,7 +12,7 @@ const TIMEOUT_MS = 300_000;
 /** Whether a change that was saved in this tab still waits for a restart. */
 export const needsRestart = new Store(false);
 
-/** Throws if the server refuses, or is not back after five minutes. */
+/** Restarts the server and waits until it is back. Throws if the server refuses, or is not back after five minutes. */
 export async function restartServer(): Promise<void> {
   const orderedMs = performance.now();
   const { results } = await admin("POST", "service", { query: { action: "restart", type: "2" } });

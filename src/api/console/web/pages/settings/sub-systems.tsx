@@ -17,12 +17,18 @@ function useEntries() {
   return useQuery({ queryKey: ["config"], queryFn: async () => parseEntries(await adminText("GET", "config")) });
 }
 
-/** The export has a line for each sub-system, also for those that nobody has set up. */
+/**
+ * Returns whether an entry has been configured. The export has a line for each sub-system, also for those that nobody
+ * has set up.
+ */
 function isSetUp(entry: ConfigEntry): boolean {
   return entry.id.includes(":") || addressOf(entry) !== "" || entry.values["enable"] === "on";
 }
 
-/** `names` matches the sub-systems to show. `noun` is what one entry is called. */
+/**
+ * Lists the entries of some sub-systems for editing. `names` matches the sub-systems to show. `noun` is what one entry
+ * is called.
+ */
 export function SubSystems(props: { title: string; noun: string; names: RegExp; empty: string }) {
   const { title, noun, names, empty } = props;
   const query = useEntries();

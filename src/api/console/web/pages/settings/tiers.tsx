@@ -105,7 +105,7 @@ const REFUSALS_OF_NEW: typeof REFUSALS = [
   [/tier already exists/, "Name of the tier", "A tier with this name exists."],
 ];
 
-/** Throws the server's refusal, at the field that it is about if there is one. */
+/** Rethrows the server's refusal, as a FieldError if the refusal is about a particular field. */
 function blameField(error: unknown, refusals: typeof REFUSALS): never {
   const [, label, text = ""] = refusals.find(([pattern]) => pattern.test(messageOf(error))) ?? [];
   throw label === undefined ? error : new FieldError(label, text);

@@ -107,13 +107,18 @@ function LiveTable<Row extends { readonly id: number }>(props: {
 
 const milliseconds = (ns: number): string => `${(ns / 1e6).toFixed(ns < 1e8 ? 1 : 0)} ms`;
 
-/** The server removes signatures from a trace, and leaves the access key. */
+/**
+ * Extracts the access key of a traced request. The server removes signatures from a trace, and leaves the access key.
+ */
 function accessKeyOf({ http: { request } }: RequestRecord): string {
   const signed = Object.entries(request.headers).find(([name]) => name.toLowerCase() === "authorization")?.[1][0];
   return /(?:Credential=|^AWS |AWSAccessKeyId=)([^/%:&]+)/.exec(signed ?? request.rawquery ?? "")?.[1] ?? ANONYMOUS;
 }
 
-/** A key that the server has not accepted belongs to nobody, so it is shown as it was sent. */
+/**
+ * Returns the user of a traced request. A key that the server has not accepted belongs to nobody, so it is shown as it
+ * was sent.
+ */
 function userOf(record: RequestRecord): string {
   return record.user ?? accessKeyOf(record);
 }

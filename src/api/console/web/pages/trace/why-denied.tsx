@@ -12,7 +12,7 @@ import { Loaded } from "../../ui/states.tsx";
 import { type Question, type Rule, rulesOf, simulate } from "../policies/simulation.ts";
 import { useLockout, useRulesOf } from "../policies/try-it.tsx";
 
-/** `accessKey` is "" for an anonymous request. */
+/** Explains why a traced request was denied. `accessKey` is "" for an anonymous request. */
 export function WhyDenied(props: { accessKey: string; denial: Denial; rawQuery: string }) {
   const { accessKey, denial } = props;
   const { action, bucket } = denial;
@@ -61,7 +61,10 @@ export function WhyDenied(props: { accessKey: string; denial: Denial; rawQuery: 
   );
 }
 
-/** `rules` are the user's, or null if they are not known here, as for root and for people from a provider. */
+/**
+ * Returns the reason for a denial in words. `rules` are the user's, or null if they are not known here, as for root and
+ * for people from a provider.
+ */
 function reasonOf(
   question: Question,
   rules: readonly Rule[] | null,

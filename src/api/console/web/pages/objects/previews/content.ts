@@ -41,7 +41,7 @@ export async function readIfText(bucket: string, { key, size }: Entry, signal: A
   return size <= SNIFFED_BYTES ? start : await readText(bucket, key, signal);
 }
 
-/** UTF-8, or UTF-16 with a byte order mark. A character that the end of the bytes cuts is left out. */
+/** Decodes UTF-8, or UTF-16 with a byte order mark. A character that the end of the bytes cuts is left out. */
 function textOf(bytes: Uint8Array): string {
   const mark = ((bytes[0] ?? 0) << 8) | (bytes[1] ?? 0);
   const encoding = BYTE_ORDER_MARKS.get(mark) ?? "utf-8";

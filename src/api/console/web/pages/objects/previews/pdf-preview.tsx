@@ -105,7 +105,10 @@ function Page({ pdf, number, onProblem }: { pdf: PdfDocument; number: number; on
   return <section ref={host} className="preview tall sheet" aria-label={`Page ${number}`} tabIndex={0} />;
 }
 
-/** A browser's PDF viewer runs scripts, so it gets the S3 address. The forced type keeps HTML from posing as a PDF. */
+/**
+ * Opens a PDF in a new tab. A browser's PDF viewer runs scripts, so it gets the S3 address. The forced type keeps HTML
+ * from posing as a PDF.
+ */
 async function openInTab(bucket: string, key: string): Promise<void> {
   const query = { "response-content-type": "application/pdf", "response-content-disposition": "inline" };
   const request = { method: "GET", path: pathOf(bucket, key), query };

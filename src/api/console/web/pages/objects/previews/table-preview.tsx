@@ -85,7 +85,7 @@ function shortened(text: string): string {
   return text.length > CELL_CHARACTERS_MAX ? `${text.slice(0, CELL_CHARACTERS_MAX)}…` : text;
 }
 
-/** The first row is taken for the names of the columns. */
+/** Reads the beginning of a CSV or TSV file. The first row is taken for the names of the columns. */
 async function csvTable(
   bucket: string,
   { key, size }: PreviewProps["entry"],

@@ -90,7 +90,7 @@ function forgetOldest(): void {
     if (query.getObserversCount() === 0) cache.remove(query);
 }
 
-/** Throws if the file is not a picture. */
+/** Returns a thumbnail as a data URL. Throws if the file is not a picture. */
 async function thumbnailOf(bucket: string, { key, size }: Entry, signal: AbortSignal): Promise<string> {
   const bytes = await readRange(bucket, key, { end: size, signal });
   // A data URL has no origin, so the scripts of an SVG could not reach the console even in a tab of their own.
