@@ -100,7 +100,10 @@ export class AdminCall {
     return this.context.node;
   }
 
-  /** The caller's current identity. Throws AccessDenied if its key has been revoked or its secret has changed. */
+  /**
+   * The caller's current identity. Throws AccessDenied if its key has been revoked or its secret has changed. Throws
+   * AccessDenied if the key is no longer valid.
+   */
   get principal(): Principal {
     const found = findAgain(this.context.iam, this.request.signer);
     if (found === null) throw new AdminError("AccessDenied", "Access Denied.");
@@ -177,7 +180,7 @@ export class AdminCall {
   }
 
   /**
-   * Checks that the caller's key is still valid and still has the required actions. Throws an AdminError otherwise.
+   * Checks that the caller's key is still valid and still has the required actions. Throws AccessDenied otherwise.
    * Called inside every change.
    */
   confirm(): void {

@@ -293,7 +293,7 @@ function signer({ request, body, options }: StsCall): { signer: FoundIdentity; v
   };
 }
 
-/** Access keys and temporary credentials name their user. */
+/** Returns the elements of GetCallerIdentity. Access keys and temporary credentials name their user. */
 function callerIdentityOf(principal: Principal): XmlNode[] {
   const { canonicalId, userName, parentUser } = principal;
   const user = parentUser === "" ? userName : parentUser;

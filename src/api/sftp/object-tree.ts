@@ -112,7 +112,10 @@ export class ObjectTree {
     await this.bucketOf(path).delete(path.key);
   }
 
-  /** Copies, then deletes. A crash in between leaves both names, and an object that was replaced meanwhile stays. */
+  /**
+   * Renames an object by copying and then deleting it. A crash in between leaves both names, and an object that was
+   * replaced meanwhile stays.
+   */
   async rename(from: Path, to: Path): Promise<void> {
     const { etag, encryption } = await this.requireFile(from);
     if (to.key === "") throw new SftpError("failure", "A file must be inside a bucket.");

@@ -61,7 +61,7 @@ export class SftpService {
     this.address = options.listen.address;
   }
 
-  /** Resolves when the process listens. Logins are refused until `serve`. Throws SftpStartError. */
+  /** Starts the SFTP process, and resolves when it listens. Logins are refused until `serve`. Throws SftpStartError. */
   async start(): Promise<void> {
     await this.spawn();
     this.supervising = this.supervise();

@@ -186,7 +186,7 @@ export class Session implements SftpHandler {
     return { name: target.key, isDirectory: false, sizeBytes, modTimeMs: this.client.clock.nowMs() };
   }
 
-  /** Fills the whole range, because some clients take a short read for the end of the file. */
+  /** Reads from an open file. Fills the whole range, because some clients take a short read for the end of the file. */
   private async read(handle: string, { path, file }: { path: Path; file: File }, offset: number, length: number) {
     if (offset >= file.sizeBytes) return EOF;
 

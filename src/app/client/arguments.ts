@@ -13,7 +13,10 @@ export interface Arguments {
   readonly flags: ReadonlyMap<FlagName, readonly string[]>;
 }
 
-/** Flags stand anywhere after the words of their command. */
+/**
+ * Parses the client's command line, and throws UsageError if it is invalid. Flags stand anywhere after the words of
+ * their command.
+ */
 export function readArguments(argv: readonly string[]): Arguments {
   const { words, flags } = splitArguments(argv, (typed, before) => flagNamed(typed, nameIn(before).name));
   refuseOddSwitches(flags);

@@ -102,7 +102,7 @@ export class Call {
     return ms;
   }
 
-  /** Reads a whole number that is not negative. Throws UsageError. */
+  /** Reads a whole number that is not negative. Throws UsageError for any other value. */
   integer(flag: FlagName): number | undefined {
     const text = this.text(flag);
     if (text === undefined) return undefined;

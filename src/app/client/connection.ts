@@ -103,6 +103,7 @@ export class Connection {
     await this.shell.clock.sleep(delayAfter(BACKOFF, failures), this.shell.signal);
   }
 
+  /** Sends a request with retries, and returns the whole response. Throws RemoteError if the request fails. */
   call(request: RemoteRequest): Promise<WholeResponse> {
     return this.retry(() => this.client.call({ ...request, signal: this.shell.signal }));
   }

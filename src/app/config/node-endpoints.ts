@@ -39,7 +39,10 @@ export function isUrl(endpoint: string): boolean {
   return /^[a-z][a-z0-9+.-]*:\/\//i.test(endpoint);
 }
 
-/** Parses cluster endpoints. Returns null if all endpoints are local paths. Throws EndpointsError. */
+/**
+ * Parses cluster endpoints. Returns null if all endpoints are local paths. Throws EndpointsError for an invalid URL, or
+ * for a mix of URLs and paths.
+ */
 export function nodeEndpoints(endpoints: readonly string[], ownPort: number): NodeEndpoints | null {
   const urls = endpoints.filter(isUrl);
   if (urls.length === 0) return null;

@@ -541,7 +541,7 @@ function parsedValue(name: OptionName, { from, text }: ReturnType<typeof sourceO
   throw new UsageError(`${from}${shown}: ${parsed.error.issues.map((issue) => issue.message).join("; ")}`);
 }
 
-/** Returns the value of one option, whatever is wrong with the others. Throws UsageError. */
+/** Returns the value of one option, whatever is wrong with the others. Throws UsageError if this option is invalid. */
 export function readOption<Name extends OptionName>(
   name: Name,
   given: GivenFlags,

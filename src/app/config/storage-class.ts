@@ -41,7 +41,10 @@ export interface StorageClassTexts {
   readonly reduced: string;
 }
 
-/** Returns the parities of a pool. A configured class that is too high for its sets is lowered to half of a set. */
+/**
+ * Returns the parities of a pool. A configured class that is too high for its sets is lowered to half of a set. Throws
+ * StorageClassError for a malformed class.
+ */
 export function storageClassesOf(setSize: number, texts: StorageClassTexts): StorageClasses {
   const { standardParity, reducedParity } = wantedClassesOf(setSize, texts);
   const most = parityMaxOf(setSize);
@@ -51,7 +54,9 @@ export function storageClassesOf(setSize: number, texts: StorageClassTexts): Sto
   return { standardParity: standard, reducedParity: Math.min(reducedParity, standard > 0 ? standard : most) };
 }
 
-/** Returns whether sets of this size get less parity than the operator has configured. */
+/**
+ * Returns whether sets of this size get less parity than the operator has configured. Throws like `storageClassesOf`.
+ */
 export function isParityLowered(setSize: number, texts: StorageClassTexts): boolean {
   const { standardParity, reducedParity } = wantedClassesOf(setSize, texts);
   return Math.max(standardParity, reducedParity) > parityMaxOf(setSize);

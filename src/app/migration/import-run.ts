@@ -153,7 +153,10 @@ export class Import {
     }
   }
 
-  /** Settings concern a whole bucket, and those of other vendors name their own users and keys. */
+  /**
+   * Whether the import copies bucket settings. Settings concern a whole bucket, and those of other vendors name their
+   * own users and keys.
+   */
   private get copiesSettings(): boolean {
     return this.from.kind !== "s3" && this.from.prefix === "";
   }

@@ -44,8 +44,8 @@ export interface RunningSherd {
 }
 
 /**
- * Resolves once clients are served. Throws an OperatingError for invalid settings, locked or unusable drives, or an
- * address that cannot be bound. It has then stopped what it had started.
+ * Starts a node, and resolves once clients are served. Throws an OperatingError for invalid settings, locked or
+ * unusable drives, or an address that cannot be bound. It has then stopped what it had started.
  */
 export async function startServer(
   options: ServerOptions,

@@ -309,7 +309,10 @@ export class BucketCatalog {
 
   // ---- creating and deleting: the metadata file arbitrates between concurrent creates and deletes
 
-  /** Creates a bucket with its first documents. Returns false if it exists. */
+  /**
+   * Creates a bucket with its first documents. Returns false if it exists. Throws QuorumError if too few drives
+   * respond.
+   */
   async create(
     name: string,
     documents: Partial<Record<BucketDocument, Uint8Array>> = {},
@@ -479,7 +482,10 @@ export class BucketCatalog {
     await this.announce(target.name);
   }
 
-  /** Sets own documents. Empty ones are removed. */
+  /**
+   * Sets own documents. Empty ones are removed. Throws NoSuchBucket if the bucket does not exist, and QuorumError if
+   * too few drives respond.
+   */
   async setOwnDocuments(target: SettingsTarget, documents: OwnDocuments): Promise<void> {
     await this.changeOwn(target, documents);
     const revokes = ACCESS_DOCUMENTS.some((which) => documents.has(which));

@@ -87,7 +87,7 @@ function invalid(message: string): DocumentError {
   return new DocumentError("InvalidRequest", message);
 }
 
-/** Encodes CORS rules as the stored XML document. */
+/** Encodes CORS rules as the stored XML document. Throws DocumentError for a character that XML cannot hold. */
 export function storedCors(rules: readonly CorsRule[]): Uint8Array {
   const all = (name: string, texts: readonly string[]): XmlContent[] => texts.map((text) => [name, text]);
   const nodes = rules.map(

@@ -191,7 +191,10 @@ export function withoutSiloCors(file: BucketMetadataFile): BucketMetadataFile {
   return { ...file, unknownKeys };
 }
 
-/** Decodes `.metadata.bin` (docs/internals/format.md §7.2). Documents are views of `bytes`. Throws FormatError. */
+/**
+ * Decodes `.metadata.bin` (docs/internals/format.md §7.2). Documents are views of `bytes`. Throws FormatError if the
+ * document is damaged or has an unknown version.
+ */
 export function decodeBucketMetadata(bytes: Uint8Array): BucketMetadataFile {
   const [format0, format1, version0, version1] = bytes;
   if (bytes.length <= HEADER_BYTES || format0 !== 1 || format1 !== 0 || version0 !== 1 || version1 !== 0) {

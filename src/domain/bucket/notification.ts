@@ -97,7 +97,10 @@ export async function readStoredNotification(
   }
 }
 
-/** Checks the parameters of a listener. Throws DocumentError. */
+/**
+ * Checks the parameters of a listener. Throws DocumentError for an unknown event, or an invalid or repeated prefix or
+ * suffix.
+ */
 export function checkedFilter(
   events: readonly string[],
   prefixes: readonly string[],

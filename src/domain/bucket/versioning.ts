@@ -27,7 +27,7 @@ export interface Versioning {
 
 export const NEVER_VERSIONED: Versioning = { status: "", excludedPrefixes: [], excludeFolders: false };
 
-/** Parses a document from a client or a drive. Throws DocumentError. */
+/** Parses a document from a client or a drive. Throws DocumentError if the document is invalid. */
 export function parseVersioning(root: XmlElement): Versioning {
   const status = textOf(root, "Status");
   if (status === undefined) throw invalid("The Versioning element must be specified");
@@ -58,7 +58,10 @@ export function parseStoredVersioning(document: Uint8Array): Versioning {
   }
 }
 
-/** Encodes a versioning configuration as the stored XML document. */
+/**
+ * Encodes a versioning configuration as the stored XML document. Throws DocumentError for a character that XML cannot
+ * hold.
+ */
 export function storedVersioning(versioning: Versioning): Uint8Array {
   // They have no effect while versioning is suspended, and MinIO cannot parse them then.
   const excluded = versioning.status === "Suspended" ? [] : versioning.excludedPrefixes;

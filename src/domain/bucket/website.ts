@@ -89,7 +89,9 @@ export function parseStoredWebsite(document: Uint8Array | undefined): Website | 
   return document === undefined ? null : parseWebsite(parseXmlDocument(document, "WebsiteConfiguration"));
 }
 
-/** Validates a client's WebsiteConfiguration and returns it as stored. Throws DocumentError. */
+/**
+ * Validates a client's WebsiteConfiguration and returns it as stored. Throws DocumentError if the document is invalid.
+ */
 export function storedWebsite(root: XmlElement): Uint8Array {
   const { rules } = parseWebsite(root);
   if (rules.length === 0 && firstChild(root, "RoutingRules") !== undefined) throw malformed("RoutingRules is empty.");

@@ -28,13 +28,16 @@ export class ConfigDocuments {
     return stored === null ? null : await this.seal.open(path, stored);
   }
 
+  /**
+   * Stores a document, encrypted if a KMS is configured. Throws QuorumError or KmsError if the drives or the KMS fail.
+   */
   async write(path: string, plain: Uint8Array): Promise<void> {
     await this.store.writeDocument(path, await this.seal.seal(path, plain));
   }
 
   /**
-   * Read-modify-write of a document. `change` returns the new content; null means absent, both as input and as output.
-   * It is called again if another request changes the document concurrently.
+   * Changes a document atomically. `change` returns the new content; null means absent, both as input and as output. It
+   * is called again if another request changes the document concurrently. Throws like `read` and `write`.
    */
   async change(path: string, change: (plain: Uint8Array | null) => Promise<Uint8Array | null>): Promise<void> {
     await this.store.changeDocument(path, async (stored) => {
@@ -43,17 +46,24 @@ export class ConfigDocuments {
     });
   }
 
+  /** Removes a document. Throws QuorumError if too few drives respond. */
   async remove(path: string): Promise<void> {
     await this.store.removeDocument(path);
   }
 
-  /** Returns when the document was written, in ns since 1970, or null if it does not exist. */
+  /**
+   * Returns when the document was written, in ns since 1970, or null if it does not exist. Throws QuorumError if too
+   * few drives respond.
+   */
   async writtenNs(path: string): Promise<bigint | null> {
     const version = await this.store.readVersion(SYSTEM, path);
     return version?.modTimeNs ?? null;
   }
 
-  /** Lists the paths of the documents below a prefix. See Store.listDocuments. */
+  /**
+   * Lists the paths of the documents below a prefix. See Store.listDocuments. Throws QuorumError if too few drives
+   * respond.
+   */
   async list(prefix: string, isLeaf?: (path: string) => boolean): Promise<readonly string[]> {
     return await this.store.listDocuments(prefix, isLeaf);
   }

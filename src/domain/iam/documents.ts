@@ -104,7 +104,10 @@ export function decodeSiloFields(bytes: Uint8Array): SiloFields {
   };
 }
 
-/** Decodes an identity document (docs/internals/format.md §7.4). Throws FormatError. */
+/**
+ * Decodes an identity document (docs/internals/format.md §7.4). Throws FormatError if the document is damaged or has an
+ * unknown version.
+ */
 export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
   const file = fileOf(bytes, "an identity");
   const credentials = objectOf(file["credentials"], "credentials");

@@ -108,6 +108,7 @@ export class IamChange implements IamWriter {
     this.state.setIdentity(kind, identity);
   }
 
+  /** Removes an identity, as a revocation. Throws WriteConflict after a concurrent change. */
   async dropIdentity(kind: IdentityKind, accessKey: string): Promise<void> {
     this.written.revokes = true;
     await this.evict(kind, accessKey);

@@ -32,7 +32,10 @@ export class KeyUse {
     this.unsaved.add(accessKey);
   }
 
-  /** Stores the uses since the last call as those of today, and drops deleted keys. Throws QuorumError. */
+  /**
+   * Stores the uses since the last call as those of today, and drops deleted keys. Throws QuorumError if too few drives
+   * respond.
+   */
   async save(nowMs: number): Promise<void> {
     const day = Math.floor(nowMs / DAY_MS);
     if (day !== this.saved.day) this.saved = { day, keys: new Set() };
@@ -55,7 +58,9 @@ export class KeyUse {
     for (const key of keys) this.saved.keys.add(key);
   }
 
-  /** Returns the stored uses, and those that this node has not saved yet. Throws QuorumError. */
+  /**
+   * Returns the stored uses, and those that this node has not saved yet. Throws QuorumError if too few drives respond.
+   */
   async read(nowMs: number): Promise<LastUses> {
     const today = Math.floor(nowMs / DAY_MS);
     const { sinceDay, days } = usesIn(await DOCUMENT.at(this.documents, PATH).read(), today);

@@ -47,7 +47,10 @@ class Tries {
   }
 }
 
-/** Strangers choose the text. It may be long, or be a slice that keeps a whole request in memory. */
+/**
+ * Hashes a text for use as a key. Strangers choose the text. It may be long, or be a slice that keeps a whole request
+ * in memory.
+ */
 function keyOf(text: string): string {
   return Bun.hash(text).toString(36);
 }

@@ -12,7 +12,7 @@ import { isPlainName, requireGroup, requireUser } from "./users.ts";
 /** An imported policy is already in force elsewhere, so it is accepted even if a part of it can match nothing. */
 export type PolicyOrigin = "new" | "imported";
 
-/** Parses a policy document from a client. Throws IamError. */
+/** Parses a policy document from a client. Throws IamError if the policy is invalid or too large. */
 export function policyDocument(bytes: Uint8Array | string, origin: PolicyOrigin = "new"): JsonObject {
   if (bytes.length > POLICY_BYTES_MAX) {
     throw new IamError("PolicyTooLarge", `The policy exceeds the maximum of ${POLICY_BYTES_MAX} bytes.`);

@@ -23,20 +23,23 @@ const DOCUMENT = documentType({
   ifDamaged: "empty",
 });
 
-/** Returns the earlier documents of a policy, newest first. */
+/** Returns the earlier documents of a policy, newest first. Throws QuorumError if too few drives respond. */
 export async function policyRevisions(documents: ConfigDocuments, name: string): Promise<PolicyRevision[]> {
   const stored = await DOCUMENT.at(documents, pathOf(name)).read();
   return stored?.entries ?? [];
 }
 
-/** Adds a document that has just been replaced, and drops the oldest beyond the limit. */
+/**
+ * Adds a document that has just been replaced, and drops the oldest beyond the limit. Throws QuorumError if too few
+ * drives respond.
+ */
 export async function addRevision(documents: ConfigDocuments, name: string, revision: PolicyRevision): Promise<void> {
   await DOCUMENT.at(documents, pathOf(name)).change((stored) => ({
     entries: [revision, ...(stored?.entries ?? [])].slice(0, REVISIONS_MAX),
   }));
 }
 
-/** Removes the history of a policy that has been removed. */
+/** Removes the history of a policy that has been removed. Throws QuorumError if too few drives respond. */
 export async function removeRevisions(documents: ConfigDocuments, name: string): Promise<void> {
   if ((await documents.writtenNs(pathOf(name))) !== null) await documents.remove(pathOf(name));
 }

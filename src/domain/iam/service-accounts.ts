@@ -162,7 +162,10 @@ export function requireServiceAccount(state: IamState, accessKey: string): Store
   return known;
 }
 
-/** Parses an inline policy from a request. Returns null if there is none or if it is empty. Throws IamError. */
+/**
+ * Parses an inline policy from a request. Returns null if there is none or if it is empty. Throws IamError if the
+ * policy is invalid or too large.
+ */
 export function inlinePolicy(value: unknown, origin: PolicyOrigin = "new"): JsonObject | null {
   if (value === undefined || value === null || isEmptyPolicy(value)) return null;
   return policyDocument(JSON.stringify(value), origin);

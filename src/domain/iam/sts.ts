@@ -54,7 +54,10 @@ export interface StsDeps {
 
 const unsupported = (action: string): StsError => new StsError("InvalidParameterValue", `Unsupported action ${action}`);
 
-/** STS AssumeRole: issues temporary credentials to root or to a user who signed the request. Throws StsError. */
+/**
+ * STS AssumeRole: issues temporary credentials to root or to a user who signed the request. Throws StsError for any
+ * other signer, or if a policy denies the session.
+ */
 export async function assumeRole(
   { iam }: StsDeps,
   { signer, values }: { readonly signer: FoundIdentity; readonly values: ConditionValues },
@@ -106,7 +109,10 @@ function durationValue(key: string, { duration }: SessionRequest): readonly stri
   return [String(duration === "" ? SESSION_SECONDS.usual : Number(duration))];
 }
 
-/** Issues temporary credentials for an OpenID token, and returns its subject. Throws StsError. */
+/**
+ * Issues temporary credentials for an OpenID token, and returns its subject. Throws StsError if OpenID is not
+ * configured, or if the token is missing or refused.
+ */
 export async function assumeRoleWithWebIdentity(
   { iam, providers }: StsDeps,
   from: {
@@ -199,7 +205,10 @@ function requireNotDenied(policies: readonly Policy[], given: ConditionValues, r
 /** Maximum name length, because the session token holds the name. */
 const LDAP_NAME_MAX = 1024;
 
-/** Issues temporary credentials for an LDAP name and password. Failed attempts are rate-limited. Throws StsError. */
+/**
+ * Issues temporary credentials for an LDAP name and password. Failed attempts are rate-limited. Throws StsError if LDAP
+ * is unavailable, if the login is refused or throttled, or if the user has no policy.
+ */
 export async function assumeRoleWithLdapIdentity(
   { iam, providers, loginLimiter }: StsDeps,
   from: { readonly action: string; readonly name: string; readonly password: string; readonly address: string },
@@ -245,7 +254,10 @@ async function loggedIn(
   }
 }
 
-/** Issues temporary credentials for a TLS client certificate, whose common name selects the policy. Throws StsError. */
+/**
+ * Issues temporary credentials for a TLS client certificate, whose common name selects the policy. Throws StsError if
+ * this kind of login is disabled, or if the certificate is missing, untrusted or without a policy.
+ */
 export async function assumeRoleWithCertificate(
   { iam, providers }: StsDeps,
   from: { readonly action: string; readonly isTls: boolean; readonly certificate: ClientCertificate | null },

@@ -33,7 +33,10 @@ function contextOf(path: string, withRoot: boolean): KmsContext {
   return new Map([[".minio.sys", withRoot ? `.minio.sys/${path}` : path]]);
 }
 
-/** Encrypts a document under the default master key, bound to `path` (relative to `.minio.sys`). Throws KmsError. */
+/**
+ * Encrypts a document under the default master key, bound to `path` (relative to `.minio.sys`). Throws KmsError if the
+ * KMS cannot make a data key.
+ */
 export async function sealDocument(
   kms: Kms,
   deps: { readonly codec: Codec; readonly rng: Pick<Rng, "fill"> },

@@ -38,7 +38,7 @@ export async function getObjectAcl(
   };
 }
 
-/** Replaces the ACL by the result of `change`. Returns the id of the changed version. */
+/** Replaces the ACL by the result of `change`. Returns the id of the changed version. Throws like `getObjectAcl`. */
 export async function putObjectAcl(
   ctx: ObjectContext,
   request: TaggingRequest,

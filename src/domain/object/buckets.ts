@@ -152,7 +152,10 @@ export async function putLockConfiguration(
   await ctx.buckets.setDocument(settingsTarget(ctx, bucket), "objectLock", storedLockConfiguration(configuration));
 }
 
-/** Stores a document. An empty one removes it. */
+/**
+ * Stores a document. An empty one removes it. Throws NoSuchBucket if the bucket does not exist, and QuorumError if too
+ * few drives respond.
+ */
 export async function setBucketDocument(
   ctx: ObjectContext,
   name: string,
@@ -164,7 +167,10 @@ export async function setBucketDocument(
   await ctx.buckets.setDocument(settingsTarget(ctx, bucket), which, bytes);
 }
 
-/** Stores a policy. An empty one removes it. One that MinIO could not read goes into a document of sherd's own. */
+/**
+ * Stores a policy. An empty one removes it. One that MinIO could not read goes into a document of sherd's own. Throws
+ * NoSuchBucket if the bucket does not exist, and QuorumError if too few drives respond.
+ */
 export async function setBucketPolicy(
   ctx: ObjectContext,
   name: string,
@@ -183,19 +189,28 @@ export async function setBucketPolicy(
   await ctx.buckets.setDocument(target, "policy", minioReads ? document : nothing, own);
 }
 
-/** Returns the Tagging document, which is empty if the bucket has no tags. */
+/**
+ * Returns the Tagging document, which is empty if the bucket has no tags. Throws like `bucketOf` if the bucket is
+ * missing or unreadable.
+ */
 export async function bucketTagging(ctx: ObjectContext, name: string): Promise<Uint8Array> {
   const { metadata } = await bucketOf(ctx, name);
   return taggingOf(metadata);
 }
 
-/** Stores a bucket's Tagging document. An empty one removes the tags. */
+/**
+ * Stores a bucket's Tagging document. An empty one removes the tags. Throws NoSuchBucket if the bucket does not exist,
+ * and QuorumError if too few drives respond.
+ */
 export async function setBucketTagging(ctx: ObjectContext, name: string, document: Uint8Array): Promise<void> {
   const { tagging, own } = placedTagging(document);
   await ctx.buckets.setDocument(settingsTarget(ctx, await bucketOf(ctx, name)), "tagging", tagging, own);
 }
 
-/** Returns a bucket's lifecycle document, which is empty if it has none, and when it was last changed. */
+/**
+ * Returns a bucket's lifecycle document, which is empty if it has none, and when it was last changed. Throws like
+ * `bucketOf` if the bucket is missing or unreadable.
+ */
 export async function lifecycleOf(
   ctx: ObjectContext,
   name: string,
@@ -301,20 +316,29 @@ export async function putReplication(
   });
 }
 
-/** Removes the rules together with the remote targets, as in MinIO. */
+/**
+ * Removes the rules together with the remote targets, as in MinIO. Throws NoSuchBucket if the bucket does not exist,
+ * and QuorumError if too few drives respond.
+ */
 export async function removeReplication(ctx: ObjectContext, name: string): Promise<void> {
   const none = new Uint8Array(0);
   const removed = { replication: none, targets: none, targetsMeta: none };
   await ctx.buckets.changeDocuments(settingsTarget(ctx, await bucketOf(ctx, name)), () => Promise.resolve(removed));
 }
 
-/** Returns a document that MinIO does not know. It is empty if the bucket has none. */
+/**
+ * Returns a document that MinIO does not know. It is empty if the bucket has none. Throws like `bucketOf` if the bucket
+ * is missing or unreadable.
+ */
 export async function ownDocument(ctx: ObjectContext, name: string, which: OwnDocument): Promise<Uint8Array> {
   const { metadata } = await bucketOf(ctx, name);
   return metadata.own.get(which) ?? new Uint8Array(0);
 }
 
-/** Stores a document that MinIO does not know. An empty one removes it. */
+/**
+ * Stores a document that MinIO does not know. An empty one removes it. Throws NoSuchBucket if the bucket does not
+ * exist, and QuorumError if too few drives respond.
+ */
 export async function setOwnDocument(
   ctx: ObjectContext,
   name: string,
@@ -324,7 +348,10 @@ export async function setOwnDocument(
   await ctx.buckets.setOwnDocuments(settingsTarget(ctx, await bucketOf(ctx, name)), new Map([[which, document]]));
 }
 
-/** Returns a document as clients see it. It is empty if the bucket has none. */
+/**
+ * Returns a document as clients see it. It is empty if the bucket has none. Throws like `bucketOf` if the bucket is
+ * missing or unreadable.
+ */
 export async function bucketDocument(ctx: ObjectContext, name: string, which: BucketDocument): Promise<Uint8Array> {
   const { metadata } = await bucketOf(ctx, name);
   return which === "encryption" ? withoutDefaultKey(metadata.documents[which]) : metadata.documents[which];

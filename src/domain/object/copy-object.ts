@@ -56,7 +56,10 @@ function ofSource(error: ObjectError, { bucket, key, versionId }: CopySource): O
   );
 }
 
-/** Copies a version to a new version of the target key. Throws ObjectError or QuorumError. */
+/**
+ * Copies a version to a new version of the target key. Throws ObjectError if the source cannot be opened or the write
+ * is refused, and QuorumError if too few drives respond.
+ */
 export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest): Promise<CopyObjectResult> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);

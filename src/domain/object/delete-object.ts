@@ -28,7 +28,10 @@ import { hasObjectLock, locked, requireReplaceable } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { requireChangeable, VersionWrite } from "./write-version.ts";
 
-/** Deletes a version or adds a delete marker, and reports which. Throws ObjectError or QuorumError. */
+/**
+ * Deletes a version or adds a delete marker, and reports which. Throws ObjectError if the bucket is missing, the key is
+ * invalid, the version is locked or a condition fails, and QuorumError if too few drives respond.
+ */
 export async function deleteObject(
   ctx: ObjectContext,
   request: DeleteObjectRequest,
@@ -113,7 +116,10 @@ function purgeOfAbsent(
   return tombstoneOf({ versionId, modTimeNs: nowNs, holdTimeNs: null, statuses: new Map(), nowNs });
 }
 
-/** Locks and conditions cannot be checked without the version, and the id "null" does not say which one is meant. */
+/**
+ * Returns whether the delete of a missing version leaves a tombstone. Locks and conditions cannot be checked without
+ * the version, and the id "null" does not say which one is meant.
+ */
 function purgesAbsent(ctx: ObjectContext, bucket: Bucket, { versionId, conditions }: DeleteObjectRequest): boolean {
   if (versionId === NULL_VERSION || versionId === ZERO_ID) return false;
   return !hasWriteConditions(conditions) && !hasObjectLock(bucket) && ctx.hooks.hasOtherSites();

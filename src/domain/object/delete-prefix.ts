@@ -29,7 +29,10 @@ export interface DeletePrefixRequest extends ObjectTarget {
   readonly authorize: (key: string, versionId: string) => Promise<Caller>;
 }
 
-/** Deletes every version under `request.key`. Not atomic. Throws ObjectError or QuorumError. */
+/**
+ * Deletes every version under `request.key`. Not atomic. Throws ObjectError if the bucket is missing or a deletion is
+ * refused, and QuorumError if too few drives respond.
+ */
 export async function deletePrefix(ctx: ObjectContext, request: DeletePrefixRequest): Promise<void> {
   await bucketOf(ctx, request.bucket);
   if (request.key !== "") checkKey(request.key);

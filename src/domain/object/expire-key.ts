@@ -57,7 +57,10 @@ interface Decision {
   readonly change: VersionChange | null;
 }
 
-/** Makes all commits that are due for the key. Throws QuorumError. */
+/**
+ * Makes all commits that are due for the key. Throws QuorumError if too few drives respond, or if the bucket's settings
+ * keep changing.
+ */
 export async function expireKey(ctx: ObjectContext, target: LifecycleTarget, sink: StepSink): Promise<void> {
   const { key } = target;
   for (let stale = 0; stale < STALE_MAX; ) {
@@ -130,7 +133,10 @@ async function commitNext(
   return { decision, committed };
 }
 
-/** Reports what `expireKey` would do at `atMs` with the rules of `bucket`, and changes nothing. */
+/**
+ * Reports what `expireKey` would do at `atMs` with the rules of `bucket`, and changes nothing. Throws QuorumError if
+ * too few drives respond.
+ */
 export async function previewKey(
   ctx: ObjectContext,
   { bucket, key, atMs }: { readonly bucket: Bucket; readonly key: string; readonly atMs: number },

@@ -50,7 +50,10 @@ async function pageOf({ clock, store }: ObjectContext, request: ListRequest): Pr
   return page;
 }
 
-/** Returns one page of current objects and common prefixes, in UTF-8 key order. Throws ObjectError or QuorumError. */
+/**
+ * Returns one page of current objects and common prefixes, in UTF-8 key order. Throws ObjectError if the bucket does
+ * not exist, and QuorumError if too few drives respond.
+ */
 export async function listObjects(ctx: ObjectContext, request: ListObjectsRequest): Promise<ListObjectsResult> {
   const bucket = await bucketOf(ctx, request.bucket);
   if (!isPrefix(request.prefix)) return { objects: [], commonPrefixes: [], isTruncated: false, nextAfter: "" };
@@ -97,8 +100,8 @@ async function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly Liste
 }
 
 /**
- * Returns one page of versions and delete markers, in key order and newest first within a key. Throws ObjectError or
- * QuorumError.
+ * Returns one page of versions and delete markers, in key order and newest first within a key. Throws ObjectError if
+ * the bucket does not exist, and QuorumError if too few drives respond.
  */
 export async function listVersions(ctx: ObjectContext, request: ListVersionsRequest): Promise<ListVersionsResult> {
   const page = await versionsPage(ctx, request);

@@ -57,7 +57,10 @@ export const OWN_CHECKSUM_KEY = "x-minio-internal-sherd-upload-checksum";
 export const PART_NUMBER_MAX = 10_000;
 const PARTS_READ_MIN = 64;
 
-/** Starts a multipart upload and returns its id. Throws ObjectError or QuorumError. */
+/**
+ * Starts a multipart upload and returns its id. Throws ObjectError if the bucket is missing or the key, checksum, lock
+ * or encryption is not acceptable, and QuorumError if too few drives respond.
+ */
 export async function createUpload(ctx: ObjectContext, request: CreateUploadRequest): Promise<CreateUploadResult> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);

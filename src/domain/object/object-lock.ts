@@ -133,7 +133,10 @@ export async function putRetention(
   });
 }
 
-/** Sets a version's legal hold. Returns the id of the changed version. Throws ObjectError. */
+/**
+ * Sets a version's legal hold. Returns the id of the changed version. Throws ObjectError if the bucket has no object
+ * lock, or if the version is missing or a delete marker.
+ */
 export async function putLegalHold(
   ctx: ObjectContext,
   request: LockChange & { readonly legalHold: "ON" | "OFF" },

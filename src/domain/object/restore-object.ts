@@ -17,7 +17,10 @@ import type { TaggingRequest } from "./context/types.ts";
 import { readChecked, requireVisible } from "./get-object.ts";
 import { patchVersion } from "./patch-version.ts";
 
-/** Returns true if a copy was there already, and only its expiry has changed. Throws ObjectError. */
+/**
+ * Requests a local copy of a version in a tier, for `days` days. Returns true if a copy was there already, and only its
+ * expiry has changed. Throws ObjectError if the version is missing, is not in a tier, or is being restored already.
+ */
 export async function requestRestore(ctx: ObjectContext, request: TaggingRequest, days: number): Promise<boolean> {
   const found = await readChecked(ctx, request);
   if (found === null) throw notFound(request.versionId);

@@ -24,7 +24,10 @@ export async function getTagging(ctx: ObjectContext, request: TaggingRequest): P
   return versionInfo(request.bucket, request.key, version);
 }
 
-/** Sets the tags, or removes them if `tagging` is "". Returns the id of the changed version. */
+/**
+ * Sets the tags, or removes them if `tagging` is "". Returns the id of the changed version. Throws ObjectError if the
+ * bucket or the version does not exist, or if the version is a delete marker.
+ */
 export async function putTagging(
   ctx: ObjectContext,
   request: TaggingRequest & { readonly tagging: string },

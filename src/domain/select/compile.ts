@@ -24,7 +24,10 @@ export interface Plan {
   readonly limit: number;
 }
 
-/** Compiles a parsed statement for these columns. `nowMs` is the value of UTCNOW. Throws SelectError. */
+/**
+ * Compiles a parsed statement for these columns. `nowMs` is the value of UTCNOW. Throws SelectError for an unknown
+ * column or function, or an invalid expression.
+ */
 export function compileStatement(statement: SelectStatement, columns: Columns, nowMs: number): Plan {
   const scope: ExpressionScope = { columns, nowMs, aggregate: null, mayRead: true };
   const isAggregated = statement.items?.some(({ expression }) => hasAggregate(expression)) ?? false;

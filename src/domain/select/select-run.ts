@@ -114,6 +114,7 @@ export class SelectRun {
     await this.takeAll(reader);
   }
 
+  /** Processes the next bytes of the input. Throws SelectError if they cannot be parsed or the statement fails. */
   async push(bytes: Uint8Array): Promise<void> {
     this.sliceStarted = this.options.elapsedMs();
     for (let at = 0; at < bytes.length && !this.finished; at += PIECE_BYTES) {
@@ -122,6 +123,7 @@ export class SelectRun {
     }
   }
 
+  /** Processes the rest of the input, and writes the aggregates. Throws like `push`. */
   async end(): Promise<void> {
     if (!this.finished && this.options.input.kind !== "parquet") {
       const rest = this.decoded(new Uint8Array(0), false);

@@ -78,7 +78,10 @@ export class BatchJobs {
     });
   }
 
-  /** Checks a definition against the buckets and servers that it names, and stores the job. Throws BatchError. */
+  /**
+   * Checks a definition against the buckets and servers that it names, and stores the job. Throws BatchError if the
+   * definition is invalid, a bucket is missing, access is denied, or too many jobs are unfinished.
+   */
   async start({ yaml, confirm, secretKey, ...owner }: StartRequest): Promise<JobRecord> {
     const { objects, register } = this.deps;
     const document = readYaml(yaml);
@@ -121,7 +124,10 @@ export class BatchJobs {
     return record;
   }
 
-  /** Stops a job and forgets it. The keys that are being visited may still be finished. */
+  /**
+   * Stops a job and forgets it. The keys that are being visited may still be finished. Throws QuorumError if too few
+   * drives respond.
+   */
   async cancel(id: string): Promise<void> {
     await this.store.remove(id);
     this.running.get(id)?.cancel();
@@ -129,7 +135,7 @@ export class BatchJobs {
     await this.deps.register.announce([pathOf(id)]);
   }
 
-  /** All jobs, oldest first. */
+  /** All jobs, oldest first. Throws QuorumError if too few drives respond. */
   async list(): Promise<JobRecord[]> {
     const ids = await this.store.ids();
     for (const id of new Set(this.finished.keys()).difference(new Set(ids))) this.finished.delete(id);

@@ -52,7 +52,7 @@ export class Execution {
     private readonly deps: ExecutionDeps,
   ) {}
 
-  /** Resolves after the last key. Throws if the keys cannot be listed, or a server stays offline. */
+  /** Runs the task on all keys, with retries. Throws if the keys cannot be listed, or a server stays offline. */
   async run(open: () => Promise<Task>): Promise<void> {
     const { record } = this;
     let failedAt = record.cursor;

@@ -86,7 +86,9 @@ export class JobStore {
     return paths.map((path) => `${path.slice(JOB_FOLDER.length, -".json".length)}:0`);
   }
 
-  /** Reads the record of a job, or returns null if there is no such job. */
+  /**
+   * Reads the record of a job, or returns null if there is no such job. Throws QuorumError if too few drives respond.
+   */
   async read(id: string): Promise<JobRecord | null> {
     return ID.test(id) ? await DOCUMENT.at(this.documents, pathOf(id)).read() : null;
   }

@@ -75,7 +75,7 @@ export class RunningJob {
     this.saving.wake();
   }
 
-  /** Resolves when the job has ended or was cancelled. Throws if it has to be resumed later. */
+  /** Runs the job until it has ended or was cancelled. Throws if it has to be resumed later. */
   async run(): Promise<void> {
     const { record, deps } = this;
     const definition = definitionOf(record.document);

@@ -111,7 +111,7 @@ export class Journal {
     return this.waiting.length;
   }
 
-  /** Resolves when the entry is durable. Throws QuorumError. */
+  /** Appends an entry, and resolves when it is durable. Throws QuorumError if too few drives respond. */
   append(entry: JournalEntry): Promise<void> {
     assert(entry.segment === null, "an event is in one segment");
 

@@ -111,7 +111,7 @@ export class TargetQueue {
     }
   }
 
-  /** Resolves when the event is durable. Throws QuorumError. */
+  /** Queues an event, and resolves when it is durable. Throws QuorumError if too few drives respond. */
   add(event: BucketEvent): Promise<void> {
     return this.journal.append(entryOf(event));
   }

@@ -146,7 +146,10 @@ export class Targets {
     return queue;
   }
 
-  /** Reloads run one after the other, so that an older configuration cannot replace a newer one. */
+  /**
+   * Schedules a reload of the targets. Reloads run one after the other, so that an older configuration cannot replace a
+   * newer one.
+   */
   private reload(): void {
     this.loadedMs = this.deps.clock.elapsedMs();
     this.loading = this.reloading.runRound();

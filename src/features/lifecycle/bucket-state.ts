@@ -48,7 +48,7 @@ export function saveState(store: Store, bucket: string, state: BucketState): Pro
   return DOCUMENT.at(store, `${STATE_FOLDER}${bucket}.json`).change(() => state);
 }
 
-/** Changes whenever the bucket is recreated, or its rules are put or started. */
+/** Returns a text that changes whenever the bucket is recreated, or its rules are put or started. */
 export function revisionOf(bucket: Bucket): string {
   const { documents, updatedAt } = bucket.metadata;
   return [bucket.createdNs, updatedAt.lifecycle, rulesDigest(documents.lifecycle), hasStarted(bucket)].join();

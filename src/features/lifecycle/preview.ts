@@ -10,7 +10,7 @@ import { countingSink, noCounts } from "./tally.ts";
 const KEYS_AT_ONCE = 16;
 const EXAMPLES_MAX = 20;
 
-/** Yields progress after every page, and the result last. Throws QuorumError. */
+/** Yields progress after every page, and the result last. Throws QuorumError if too few drives respond. */
 export async function* previewLifecycle(ctx: ObjectContext, search: Search): AsyncGenerator<Preview> {
   const { bucket, atMs } = search;
   const rules = bucket.lifecycle.map(({ id, isEnabled }) => ({

@@ -74,7 +74,7 @@ function rulesSinceMs(scan: Scan): number {
   return scan.kind === "backfill" ? Number(BigInt(scan.id) / 1_000_000n) : Number.POSITIVE_INFINITY;
 }
 
-/** Saves the read of a key where the listing shows that no rule can select a version. */
+/** Returns whether a rule may select a version of the key, judging by the listing. If not, the key is not read. */
 function mayNeedStatus({ ruleCache, bucket }: ScanContext, scan: Scan, { key, versions }: ListedKey): boolean {
   if (!ruleCache.match(bucket, key, null).some(({ arn }) => arn === scan.arn)) return false;
 

@@ -51,7 +51,10 @@ export async function readScans(store: Store, bucket: Bucket): Promise<readonly 
   return scansIn(await DOCUMENT.at(store, scansPath(bucket.name)).read(), bucket);
 }
 
-/** Applies `change` atomically; it may be called several times. Returns the scans as they are afterwards. */
+/**
+ * Applies `change` atomically; it may be called several times. Returns the scans as they are afterwards. Throws
+ * QuorumError if too few drives respond.
+ */
 export async function changeScans(
   store: Store,
   bucket: Bucket,

@@ -88,7 +88,10 @@ export class Backfill implements TaskJob {
     this.runner.wake();
   }
 
-  /** The scans of a bucket, including those that its rules call for and that have not been stored yet. */
+  /**
+   * The scans of a bucket, including those that its rules call for and that have not been stored yet. Throws
+   * QuorumError if too few drives respond.
+   */
   async scans(bucket: Bucket): Promise<readonly Scan[]> {
     return this.reconciled(bucket, await readScans(this.deps.objects.store, bucket));
   }

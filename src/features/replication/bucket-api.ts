@@ -35,14 +35,15 @@ export class BucketReplicationApi {
 
   /**
    * Checks the targets of rules that are about to be stored. Unchanged rules are not checked, and an offline target
-   * does not count, so that rules can be edited during an outage. Throws ReplicationError.
+   * does not count, so that rules can be edited during an outage. Throws ReplicationError if a target does not suit its
+   * rules.
    */
   async checkNewRules(bucket: Bucket, rules: readonly ReplicationRule[]): Promise<void> {
     const isNew = (rule: ReplicationRule): boolean => !bucket.replication.some((old) => Bun.deepEquals(old, rule));
     await this.check(bucket, rules.filter(isNew), (error) => error.code !== "TargetUnreachable");
   }
 
-  /** Checks the targets of all enabled rules. Throws ReplicationError. */
+  /** Checks the targets of all enabled rules. Throws ReplicationError if a target does not suit its rules. */
   checkStoredRules(bucket: Bucket): Promise<void> {
     return this.check(bucket, this.replicator.ruleCache.rules(bucket), () => true);
   }
@@ -51,7 +52,10 @@ export class BucketReplicationApi {
     return this.replicator.ruleCache.rules(bucket).length > 0;
   }
 
-  /** The document of `?replication-metrics=2`. Its `currStats` is that of the first version. */
+  /**
+   * The document of `?replication-metrics=2`. Its `currStats` is that of the first version. Throws QuorumError if too
+   * few drives respond.
+   */
   async metrics(bucket: Bucket): Promise<{ readonly currStats: object }> {
     const { status, targetStates, backfill } = this.replicator;
     const { store, clock } = this.objects;
@@ -98,7 +102,7 @@ export class BucketReplicationApi {
     return document;
   }
 
-  /** Answers a source that compares its bucket with this one. Throws QuorumError. */
+  /** Answers a source that compares its bucket with this one. Throws QuorumError if too few drives respond. */
   describeRange(bucket: Bucket, request: RangeRequest & { readonly signal: Cancellation }): Promise<RangeResponse> {
     const { uptimeMs } = this.replicator.status;
     return describeRange(this.objects, bucket, { ...request, uptimeMs });

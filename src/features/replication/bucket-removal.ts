@@ -58,7 +58,7 @@ export async function requirePurgesSent(bucket: Bucket, deps: RemovalDeps): Prom
 
 /**
  * Whether a purge waits for the target `arn`. The head of the queue suffices: versions that fill it are data, which
- * outlive the removal anyway.
+ * outlive the removal anyway. Throws QuorumError if too few drives respond.
  */
 export async function owesPurges(bucket: string, arn: string, deps: Omit<RemovalDeps, "ruleCache">): Promise<boolean> {
   const { entries } = await readQueue(deps.pools.activeSets, queueName({ bucket, state: "pending", arn }), "");

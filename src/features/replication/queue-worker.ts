@@ -51,7 +51,7 @@ type Interruption = { readonly kind: "wait"; readonly waitMs: number } | { reado
 export type Opening = { readonly kind: "ready"; readonly dispatcher: Dispatcher } | Interruption;
 
 export interface QueueHandler {
-  /** Entries with a later time are not due yet. Null if all are due. */
+  /** Returns the time after which entries are not due yet, or null if all entries are due. */
   dueBeforeNs(): bigint | null;
   /** Prepares the work on the queue's next page. */
   open(): Promise<Opening>;

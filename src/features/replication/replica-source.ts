@@ -95,7 +95,10 @@ function writerOf({ parts, size }: Replica, content: Pick<VersionReader, "stream
   };
 }
 
-/** Keeps the version's own parts, unless the target would refuse their sizes. */
+/**
+ * Chooses the parts and the checksum of a replica. Keeps the version's own parts, unless the target would refuse their
+ * sizes.
+ */
 function layoutOf(info: VersionInfo, kind: TargetKind): Pick<Replica, "parts" | "checksum"> {
   const stored = kind === "minio" && info.internal.has(OWN_CRC_KEY) ? null : info.checksum;
   const checksum = stored === null ? null : { algorithm: stored.algorithm, type: stored.type, value: stored.value };
@@ -130,7 +133,10 @@ function metadataHeaders({ metaUsr }: StoredVersion, to: Destination): Record<st
   return headers;
 }
 
-/** Uses an encoded word (RFC 2047) for text that a header cannot carry, or that the target would decode. */
+/**
+ * Encodes a value of user metadata. Uses an encoded word (RFC 2047) for text that a header cannot carry, or that the
+ * target would decode.
+ */
 function userValue(text: string, kind: TargetKind): string {
   const isAltered = /\p{Cc}|^ | $/u.test(text) || (kind === "sherd" && text.includes("=?"));
   const needsEncoding = isAltered || (kind === "s3" && Buffer.byteLength(text) !== text.length);

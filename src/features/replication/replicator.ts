@@ -87,7 +87,7 @@ export class Replicator {
   private readonly announcing: Loop;
   private readonly failures: LogLimiter;
 
-  /** Marks commits from now on. Sending begins with `start`. */
+  /** Creates the replicator, which marks commits from now on. Sending begins with `start`. */
   constructor(readonly deps: ReplicatorDeps) {
     const { objects, pools, peers, log, loops, transport } = deps;
     const { clock } = objects;

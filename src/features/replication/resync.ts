@@ -29,7 +29,10 @@ export interface ResyncStatus {
   readonly lastKey: string;
 }
 
-/** Starts a resync, which replaces an earlier one for the target. Returns the target's ARN. Throws ReplicationError. */
+/**
+ * Starts a resync, which replaces an earlier one for the target. Returns the target's ARN. Throws ReplicationError
+ * unless the request selects exactly one target with an enabled rule for existing objects.
+ */
 export async function startResync(replicator: Replicator, bucket: Bucket, request: ResyncRequest): Promise<string> {
   const { objects, register } = replicator.deps;
   const rules = replicator.ruleCache.rules(bucket).filter((rule) => [rule.arn, ""].includes(request.arn));

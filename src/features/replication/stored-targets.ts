@@ -40,6 +40,7 @@ const ORDER = [
 /** Fields of newer releases are kept. */
 export type StoredTarget = Readonly<Record<string, unknown>>;
 
+/** Returns the bucket's stored targets. Throws like `openTargets` if the targets cannot be decrypted. */
 export async function storedTargetsOf({ transforms }: ObjectContext, bucket: Bucket): Promise<readonly StoredTarget[]> {
   const document = await openTargets(transforms, bucket.name, bucket.metadata.documents);
   return document.length === 0 ? [] : storedTargetsIn(document);

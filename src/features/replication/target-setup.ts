@@ -19,7 +19,10 @@ import type { RemoteTarget } from "./targets.ts";
 const TIMEOUT_MS = 30_000;
 const DEFAULT_REGIONS = ["", "us-east-1"];
 
-/** Creates the target's bucket if it is missing, and enables its versioning. Throws ReplicationError. */
+/**
+ * Creates the target's bucket if it is missing, and enables its versioning. Throws ReplicationError if the target is
+ * unreachable or refuses.
+ */
 export async function prepareTarget(deps: RemoteDeps, target: RemoteTarget, hasObjectLock: boolean): Promise<void> {
   const client = new RemoteClient(target.endpoint, deps);
   const { bucket } = target;
@@ -66,7 +69,7 @@ export interface WayBack {
 
 /**
  * Makes the target, which must be sherd or MinIO, replicate to this bucket. Its other rules stay, and a repetition adds
- * nothing. Throws ReplicationError.
+ * nothing. Throws ReplicationError if the target is unreachable or refuses.
  */
 export async function replicateBack(deps: RemoteDeps, target: RemoteTarget, way: WayBack): Promise<void> {
   const client = new RemoteClient(target.endpoint, deps);
@@ -134,7 +137,7 @@ async function putSetting(client: RemoteClient, bucket: string, name: string, bo
   await client.call({ method: "PUT", bucket, query: { [name]: "" }, headers, body, timeoutMs: TIMEOUT_MS });
 }
 
-/** Quotes only what an S3 server has said: see `unusable`. */
+/** Converts a RemoteError to a ReplicationError. Quotes only what an S3 server has said: see `unusable`. */
 function refusal(target: RemoteTarget, summary: string, error: unknown): unknown {
   if (!(error instanceof RemoteError)) return error;
   if (error.s3Code === "" || credentialsProblem(error) !== null) return unusable(target, error);

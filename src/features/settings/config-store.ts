@@ -85,12 +85,12 @@ export class ConfigStore {
     return this.options.environment.has(variable);
   }
 
-  /** Returns the effective values of every target. The default target is always among them. */
+  /** Returns the effective values of every target. The default target is always among them. Throws like `stored`. */
   async effective(subSystem: string): Promise<ReadonlyMap<string, ReadonlyMap<string, string>>> {
     return this.effectiveOf(await this.load(), subSystem);
   }
 
-  /** Like `effective`, for several sub-systems with one read. */
+  /** Like `effective`, for several sub-systems with one read. Throws like `stored`. */
   async effectiveOfAll(): Promise<(subSystem: string) => ReadonlyMap<string, Values>> {
     const stored = await this.load();
     return (subSystem) => this.effectiveOf(stored, subSystem);
@@ -101,7 +101,10 @@ export class ConfigStore {
     return (subSystem) => this.effectiveOf(new Map(), subSystem);
   }
 
-  /** Returns the stored values, without defaults and variables. */
+  /**
+   * Returns the stored values, without defaults and variables. Throws SettingsError if the document is damaged, and the
+   * errors of `ConfigDocuments.read`.
+   */
   async stored(): Promise<Settings> {
     return await this.load();
   }
@@ -156,7 +159,10 @@ export class ConfigStore {
     return comments.join("") + formatLine(subSystem, target, values);
   }
 
-  /** Returns the lines of all stored targets, with their secrets. Values that `import` refuses become comments. */
+  /**
+   * Returns the lines of all stored targets, with their secrets. Values that `import` refuses become comments. Throws
+   * like `stored`.
+   */
   async exported(): Promise<string> {
     const stored = await this.load();
     const parts: string[] = [];
@@ -324,7 +330,10 @@ export class ConfigStore {
 
   // ---- history
 
-  /** Returns the newest `count` entries, oldest first and without their secrets. `restore` still has those. */
+  /**
+   * Returns the newest `count` entries, oldest first and without their secrets. `restore` still has those. Throws like
+   * `ConfigDocuments.read`.
+   */
   async history(count: number): Promise<readonly { restoreId: string; writtenNs: bigint; data: string }[]> {
     const found: { restoreId: string; path: string; writtenNs: bigint }[] = [];
     for (const path of await this.options.documents.list(HISTORY)) {

@@ -116,7 +116,10 @@ export class BucketRecords implements RecordSource {
     };
   }
 
-  /** Replicas need version ids, so every bucket of a site has versioning. */
+  /**
+   * Enables a bucket's versioning, and returns the bucket. Replicas need version ids, so every bucket of a site has
+   * versioning.
+   */
   private async versioned(name: string): Promise<Bucket | null> {
     const { buckets } = this.objects;
     await buckets.changeDocuments({ name }, ({ versioning }) =>

@@ -104,8 +104,9 @@ export function withExpiry(bucket: Bucket | null, changes: FieldValues): StoredL
 }
 
 /**
- * Includes the rules that this release cannot run: one that is left out would count as removed here, and be removed on
- * the site that has sent it. A rule whose id is missing or repeated gets one that is derived from it.
+ * Returns a bucket's lifecycle rules. Includes the rules that this release cannot run: one that is left out would count
+ * as removed here, and be removed on the site that has sent it. A rule whose id is missing or repeated gets one that is
+ * derived from it.
  */
 function rulesOf(bucket: Bucket): Rule[] {
   const taken = new Set([""]);

@@ -20,7 +20,9 @@ const State = z.looseObject({
 export const MinioPeer = z.object({ id: z.string(), name: z.string() });
 export type MinioPeer = z.infer<typeof MinioPeer>;
 
-/** The other sites in MinIO's list. `document` is null if there is none. Throws FormatError. */
+/**
+ * The other sites in MinIO's list. `document` is null if there is none. Throws FormatError if the document is damaged.
+ */
 export function minioPeersIn(document: Uint8Array | null): MinioPeer[] {
   if (document === null) return [];
 

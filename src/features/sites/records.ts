@@ -97,7 +97,7 @@ export interface RecordSource {
   scan(): AsyncIterable<readonly [subject: string, hashes: Hashes | null]>;
   /** Reads from the drives. It must throw for a damaged subject: no values would be replicated as a removal. */
   read(subject: string): Promise<Content>;
-  /** Changes with a lower rank are applied first. */
+  /** Returns the rank of a change. Changes with a lower rank are applied first. */
   rank(subject: string, isRemoval: boolean): number;
   /**
    * Returns the errors by subject; these writes are retried. A write may also be declined without an error. The value

@@ -54,6 +54,7 @@ interface Recipient {
 
 /**
  * The facts that another site checks before this one joins. `providers` is a hash of the identity providers' settings.
+ * Throws QuorumError if too few drives respond.
  */
 export async function describeSite(sites: SiteReplication, providers: string): Promise<Description> {
   const { id, iam, objects, documents } = sites.deps;
@@ -87,7 +88,7 @@ export async function describeSite(sites: SiteReplication, providers: string): P
 
 /**
  * Makes a group of these sites, or adds to this site's group. It changes nothing unless all checks pass, and can be
- * repeated. Throws SiteError.
+ * repeated. Throws SiteError if a check fails.
  */
 export async function addSites(
   sites: SiteReplication,
@@ -221,7 +222,10 @@ export interface SiteUpdate {
   readonly bytesPerSecond?: number | undefined;
 }
 
-/** Changes the address of a site, or the bandwidth towards it. Returns the failures. Throws SiteError. */
+/**
+ * Changes the address of a site, or the bandwidth towards it. Returns the failures. Throws SiteError if the site is
+ * unknown, or is not found at the new address.
+ */
 export async function updateSite(sites: SiteReplication, update: SiteUpdate): Promise<string[]> {
   const group = sites.requireGroup();
   const known = group.membership.sites.find(({ id }) => id === update.id);
@@ -246,7 +250,10 @@ export async function updateSite(sites: SiteReplication, update: SiteUpdate): Pr
   return await publish(sites, group, all, peers);
 }
 
-/** Starts or stops the replication of expiry rules. Every site keeps the rules that it has. Returns the failures. */
+/**
+ * Starts or stops the replication of expiry rules. Every site keeps the rules that it has. Returns the failures. Throws
+ * SiteError if this site belongs to no group.
+ */
 export async function setExpiryReplication(sites: SiteReplication, isOn: boolean): Promise<string[]> {
   const group = sites.requireGroup();
   const peers = group.peers.map(({ site }) => site);

@@ -150,7 +150,7 @@ export class SiteReplication implements RuleSource, GroupHost {
   /**
    * Merges a list of sites with the stored one. The site leaves its group if the result lacks it or has no other site.
    * `secrets` is null for a list from a peer. Root hands over the new ones with its list, which is then also taken by a
-   * site without a group. Throws SiteError.
+   * site without a group. Throws SiteError for a list of another group.
    */
   async adopt(membership: Membership, secrets: PairSecrets | null = null): Promise<void> {
     const { id, iam, objects, documents, register } = this.deps;

@@ -14,7 +14,9 @@ const BUCKETS_AT_ONCE = 8;
 /** Bucket -> why it has failed. */
 export type BucketFailures = ReadonlyMap<string, string>;
 
-/** Sends all versions to the peer again, unless it has them. Throws SiteError. */
+/**
+ * Sends all versions to the peer again, unless it has them. Throws SiteError if the peer is not in this site's group.
+ */
 export function startSiteResync(sites: SiteReplication, peerId: string, id: string): Promise<BucketFailures> {
   const { replicator } = sites.deps;
   return forEachBucket(sites, peerId, async (bucket, arn) => {
@@ -22,7 +24,10 @@ export function startSiteResync(sites: SiteReplication, peerId: string, id: stri
   });
 }
 
-/** Stops queueing versions. Those that are queued already are still sent. Throws SiteError. */
+/**
+ * Stops queueing versions. Those that are queued already are still sent. Throws SiteError if the peer is not in this
+ * site's group.
+ */
 export function cancelSiteResync(sites: SiteReplication, peerId: string): Promise<BucketFailures> {
   const { objects, register } = sites.deps;
   return forEachBucket(sites, peerId, async (bucket, arn) => {
@@ -33,7 +38,10 @@ export function cancelSiteResync(sites: SiteReplication, peerId: string): Promis
   });
 }
 
-/** The last resync of each bucket that has one towards the peer. Throws SiteError. */
+/**
+ * The last resync of each bucket that has one towards the peer. Throws SiteError if the peer is not in this site's
+ * group.
+ */
 export async function siteResyncStatus(
   sites: SiteReplication,
   peerId: string,

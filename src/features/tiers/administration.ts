@@ -15,7 +15,7 @@ export interface ClassUsage {
   objects: number;
 }
 
-/** Writes, reads and deletes an object of one byte. Throws RemoteError. */
+/** Writes, reads and deletes an object of one byte. Throws RemoteError if a request fails. */
 export async function probeTier(client: TierClient, rng: Rng): Promise<void> {
   const name = `probe-${rng.uuid()}`;
   const source = { stream: (sink: ByteSink) => sink.write(Uint8Array.of(0)) };
@@ -28,7 +28,7 @@ export async function probeTier(client: TierClient, rng: Rng): Promise<void> {
   }
 }
 
-/** Whether there is no object below the tier's prefix. Throws RemoteError. */
+/** Whether there is no object below the tier's prefix. Throws RemoteError if a request fails. */
 export async function isTierEmpty(client: TierClient): Promise<boolean> {
   const first = await client.list().next();
   return first.done === true;
@@ -45,7 +45,10 @@ export async function bucketFilling(buckets: Buckets, tier: string, only: string
   return null;
 }
 
-/** Counts the versions of these tiers and storage classes in the key index. The result is in the order of `names`. */
+/**
+ * Counts the versions of these tiers and storage classes in the key index. The result is in the order of `names`.
+ * Throws QuorumError if too few drives respond.
+ */
 export async function usageByClass(
   objects: ObjectContext,
   names: readonly string[],

@@ -108,7 +108,7 @@ async function* findOrphans(
   }
 }
 
-/** Brings every version back to the drives. */
+/** Brings every version back to the drives. Throws QuorumError if the versions cannot be listed. */
 export async function* recallTier(survey: Survey): AsyncGenerator<Line> {
   const versions = yield* visit(survey, async (place, version, remote) =>
     (await survey.tiers.work.recall(place, version, remote)) ? null : "it changed meanwhile: run the recall again",

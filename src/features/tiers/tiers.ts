@@ -215,7 +215,7 @@ export class Tiers implements TierAccess {
     );
   }
 
-  /** Leaves a download to the queue of restores. */
+  /** Settles a journal record, but leaves any download to the queue of restores. */
   private settleQuickly(path: string): Promise<void> {
     return this.settle(this.records, path, (_, { bucket }) => {
       if (!this.restores.has(path)) this.restores.add(path, { group: bucket });

@@ -111,7 +111,7 @@ interface DriveSample {
   readonly iostats: Counters | null;
 }
 
-/** Matches by id, because each node may spell the endpoints differently. */
+/** Returns the I/O statistics of each drive. Matches by id, because each node may spell the endpoints differently. */
 function drivesOf({ pools }: Node, samples: readonly NodeSample[]): DriveSample[] {
   const byId = new Map(samples.flatMap(({ drives = [] }) => drives).map(({ driveId, iostats }) => [driveId, iostats]));
   return pools.activeSets.flatMap((set) =>

@@ -85,7 +85,10 @@ export async function siteReplicationStatus(call: AdminCall): Promise<AdminReply
   });
 }
 
-/** Access keys count as users. Sessions only do while they differ. */
+/**
+ * Groups the subjects by bucket, user, group and policy. Access keys count as users. Sessions only do while they
+ * differ.
+ */
 function entitiesOf({ subjects }: GroupStatus): Record<Kind, Map<string, Entity>> {
   const entities: Record<Kind, Map<string, Entity>> = {
     bucket: new Map(),

@@ -19,7 +19,7 @@ type Operation = (worker: number, n: number) => Promise<number | undefined>;
 
 /**
  * Runs this node's part of the object speed test. `node` keeps the keys of the nodes apart. Each worker overwrites its
- * keys once it has written `keysEach`.
+ * keys once it has written `keysEach`. Throws the error of a failed write or read.
  */
 export async function measureObjects(
   ctx: ObjectContext,
@@ -104,7 +104,7 @@ async function runPhase(
   return { objectsPerSecond: (1000 * done) / (clock.elapsedMs() - beganMs), latenciesMs, firstBytesMs };
 }
 
-/** Waits for all workers before it throws, so that no write follows the cleanup. */
+/** Runs the workers concurrently. Waits for all workers before it throws, so that no write follows the cleanup. */
 async function allWorkers({ workers }: ObjectSpec, work: (worker: number) => Promise<void>): Promise<void> {
   const outcomes = await Promise.allSettled(Array.from({ length: workers }, (_, worker) => work(worker)));
   for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;

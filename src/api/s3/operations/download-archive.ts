@@ -103,7 +103,7 @@ class Archive implements Disposable {
   private isFull = false;
   private firstDenied: WantedAccess | null = null;
 
-  /** Takes over one share of `zipMemory` from its caller. */
+  /** Begins the response. Takes over one share of `zipMemory` from its caller. */
   constructor(
     private readonly call: Call,
     private readonly prefix: string,
@@ -133,7 +133,10 @@ class Archive implements Disposable {
     }
   }
 
-  /** Leaves out an object that is denied, gone or locked by a customer key. Any other error aborts the response. */
+  /**
+   * Adds an object to the archive. Leaves out an object that is denied, gone or locked by a customer key. Any other
+   * error aborts the response.
+   */
   async addObject(key: string): Promise<void> {
     const { objects, bucket, signal, permit } = this.call;
     await this.pause();

@@ -34,7 +34,7 @@ export async function requireKept(call: Call, current: VersionInfo): Promise<voi
   await call.require(() => call.access.require(...wanted.map((one) => ({ ...one, headers }))));
 }
 
-/** Includes the headers that a presigned URL has in its query. */
+/** Returns the request's headers, including those that a presigned URL has in its query. */
 function sentHeaders(call: Call): Record<string, string | undefined> {
   const names = [...call.request.headers.keys(), ...call.query.keys()].map((name) => name.toLowerCase());
   return Object.fromEntries(names.map((name) => [name, call.parameter(name)]));

@@ -80,7 +80,7 @@ export class SftpAdmission {
     return { network: owner, isBusy, close };
   }
 
-  /** Networks take turns. */
+  /** Starts the next waiting handshake. Networks take turns. */
   private startNext(): void {
     let next = this.handshakes.take(() => "now");
     while (next !== undefined && !this.pending.has(next)) next = this.handshakes.take(() => "now");

@@ -52,7 +52,7 @@ export interface ChannelOwner {
   disconnect(): void;
   /** What has left the channels, and waits for the socket or for a key exchange. */
   unsent(): Unread;
-  /** Resolves when the response has been given to the channel, or the connection has ended. */
+  /** Serves one request. Resolves when the response has been given to the channel, or the connection has ended. */
   answer(request: SftpRequest): Promise<void>;
 }
 
@@ -88,7 +88,10 @@ export class SftpChannel {
     return unreadOf(this.raw._buffer);
   }
 
-  /** Resolves when the channel or the connection has ended. Rejects with an exception of the package. */
+  /**
+   * Serves the channel's requests until the channel or the connection has ended. Rejects with an exception of the
+   * package.
+   */
   async serve(): Promise<void> {
     while (this.owner.isConnected()) {
       const request = this.requests[0];

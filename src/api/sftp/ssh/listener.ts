@@ -105,7 +105,10 @@ interface Channel extends RawChannel {
   name(id: number, names: readonly Name[]): void;
 }
 
-/** Resolves once it listens. Throws if the host key, the algorithms or the address cannot be used. */
+/**
+ * Starts the SSH server, and resolves once it listens. Throws if the host key, the algorithms or the address cannot be
+ * used.
+ */
 export async function listenSftp(options: SftpListenerOptions): Promise<{ port: number; stop(): Promise<void> }> {
   const { algorithms, address } = options;
   const connections = new Map<string, SshConnection>();

@@ -56,7 +56,10 @@ const LOOPBACK = /^(?:127\.0\.0\.1|\[::1\]|localhost)$/;
 
 class UnknownAlias extends UsageError {}
 
-/** Returns the exit code. Throws OperatingError. */
+/**
+ * Returns the exit code. Throws OperatingError for a failure other than a usage or client error, such as a failed
+ * request.
+ */
 export async function runRemote(command: RemoteCommand, shell: Shell, print: Print): Promise<number> {
   const call = new Call("sherd", { ...shell, env: command.env }, command.operands, command.flags);
 

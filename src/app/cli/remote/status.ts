@@ -50,7 +50,9 @@ async function readSummary(server: Connection): Promise<StatusSummary> {
   throw new RemoteError("BadResponse", "the summary of the server cannot be read: it may be of another release");
 }
 
-/** Goes on while the server is offline. Without a terminal it prints only what has changed. */
+/**
+ * Prints the status repeatedly, even while the server is offline. Without a terminal it prints only what has changed.
+ */
 async function watch(server: Connection, call: Call, print: Print): Promise<never> {
   const { clock, canRedraw, signal } = call.shell;
   const whileOffline = (error: unknown): string => {

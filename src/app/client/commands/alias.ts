@@ -40,7 +40,10 @@ export async function keysOf(call: Call, given: readonly string[]): Promise<stri
   return keys;
 }
 
-/** Scripts repeat `alias set` until the server is up. Keys that may not list buckets are good keys all the same. */
+/**
+ * Checks that the server accepts the keys. Scripts repeat `alias set` until the server is up. Keys that may not list
+ * buckets are good keys all the same.
+ */
 async function tryKeys(server: Connection): Promise<void> {
   try {
     await server.xml({ method: "GET", path: "/" }, "ListAllMyBucketsResult");

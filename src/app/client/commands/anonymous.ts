@@ -71,7 +71,7 @@ export async function setPolicy(call: Call): Promise<void> {
   await call.say(`Access permission for \`${target}\` is set from \`${file}\``, fields);
 }
 
-/** Scripts also write the star that the policy will have. */
+/** Returns the prefix without a final star, which scripts write because the policy will have it. */
 function prefixOf({ key }: RemotePath): string {
   return key.replace(/\*$/, "");
 }

@@ -91,7 +91,10 @@ export async function exportRules(call: Call): Promise<void> {
   await call.say(JSON.stringify(config), { target: call.operand(0), config });
 }
 
-/** Scripts take the failure to mean that they must add their rule. */
+/**
+ * Fetches the bucket's rules, and throws ClientError if there are none. Scripts take the failure to mean that they must
+ * add their rule.
+ */
 async function existingRules(call: Call): Promise<Fields[]> {
   const rules = await rulesOf(bucketOf(call, call.operand(0)));
   if (rules.length === 0) throw new ClientError("the bucket has no lifecycle rules");
@@ -135,7 +138,10 @@ async function putRules({ server, bucket }: RemotePath, rules: readonly XmlConte
   else await server.putSetting(bucket, "lifecycle", ["LifecycleConfiguration", rules]);
 }
 
-/** Refuses what is not in its place: a server that skipped a mistyped filter would delete the whole bucket. */
+/**
+ * Converts a JSON field to XML. Refuses what is not in its place: a server that skipped a mistyped filter would delete
+ * the whole bucket.
+ */
 function elementOf(name: string, value: unknown): XmlContent {
   if (typeof value === "object" && value !== null) return [name, elementsOf(name, value as Fields)];
   if (FIELDS.has(name)) throw new ClientError(`"${name}" of a lifecycle rule must be a JSON object`);

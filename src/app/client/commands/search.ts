@@ -28,7 +28,10 @@ export async function find(call: Call): Promise<void> {
   }
 }
 
-/** Patterns see the key below the folder. As in `mc`, --name also takes the exact name of a folder above it. */
+/**
+ * Builds the filter that the flags describe. Patterns see the key below the folder. As in `mc`, --name also takes the
+ * exact name of a folder above it.
+ */
 function filterOf(call: Call): (entry: Entry) => boolean {
   const name = call.text("name-pattern") ?? "*";
   if (/\[.+\]/.test(name)) throw new UsageError("--name supports only * and ?: for […], use --regex");

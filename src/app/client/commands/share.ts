@@ -121,7 +121,7 @@ function presigned({ server, bucket, key, versionId = "" }: RemotePath, validMs:
   return `${origin}${path}?${canonicalQuery(query)}&X-Amz-Signature=${signature}`;
 }
 
-/** Scripts read the line `Share:`. */
+/** Prints a shared URL or command. Scripts read the line `Share:`. */
 function show(call: Call, place: RemotePath, share: string, validMs: number): Promise<void> {
   const url = urlOf(place);
   const lines = [`URL: ${url}`, `Expire: ${durationText(validMs / 1000)}`, `Share: ${share}`, ""];

@@ -30,7 +30,7 @@ export function hasBanner({ json, quiet }: ServerOptions): boolean {
   return !json && !quiet;
 }
 
-/** Asks the drives. Those that do not respond are left out. */
+/** Describes the store for the banner. Drives that do not respond are left out. */
 export async function servedStoreOf(store: OpenedStore, peers: PeerNodes | null, clock: Clock): Promise<ServedStore> {
   const sets = store.pools.activeSets;
   const drives = physicalDrives(store.pools, peers).map(({ slots }) => slots);

@@ -76,7 +76,8 @@ export function hasBegun({ layouts, note }: StoreShape, view: NodeView): boolean
 
 /**
  * Finds the obstacles to a resize, and estimates the data to move and the room for it. New drives that are not there
- * yet are taken to be like the others, so that a plan has figures before a purchase.
+ * yet are taken to be like the others, so that a plan has figures before a purchase. Throws StorageClassError for a
+ * malformed storage class.
  */
 export function assessResize(resize: AskedResize): Assessment {
   const { before, after, view } = resize;
@@ -107,11 +108,12 @@ function ballastOn({ path, totalBytes }: SizedDrive): number {
   return ballastShareOf(driveFiles.names(reserveDirectory(path))) * ballastBytesFor(totalBytes);
 }
 
+/** Returns the pool's standard parity. Throws StorageClassError for a malformed storage class. */
 export function parityOf({ setSize }: PoolLayout, { view: { options } }: AskedResize): number {
   return storageClassesOf(setSize, { standard: options.standardClass, reduced: options.reducedClass }).standardParity;
 }
 
-/** Measures the pool's drives on this node. By default those that exist and respond. */
+/** Measures the pool's drives on this node. By default those that exist and respond. Throws like `parityOf`. */
 export function measure(
   pool: PoolLayout,
   resize: AskedResize,

@@ -55,7 +55,10 @@ export async function withoutUsedOverrides(
   return options;
 }
 
-/** Opens the store for a command such as `sherd heal`, which reads the same configuration as the server. */
+/**
+ * Opens the store for a command such as `sherd heal`, which reads the same configuration as the server. Throws like
+ * `openStore`.
+ */
 export function openForCommand(
   given: ServerOptions,
   endpoints: readonly string[],

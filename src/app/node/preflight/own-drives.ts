@@ -46,7 +46,10 @@ export interface SurveyDeps {
   readonly owners?: Pick<DriveOwners, "isUnresponsive">;
 }
 
-/** Returns the functions that give an endpoint's host and path. On a single node the name of the host is "". */
+/**
+ * Returns the functions that give an endpoint's host and path. On a single node the name of the host is "". Throws
+ * EndpointsError if the endpoints' URLs are invalid.
+ */
 export function drivePlacesOf(
   layouts: readonly PoolLayout[],
   port: number,

@@ -18,7 +18,7 @@ export interface Machine {
 
 /**
  * Returns the number of processes that serve requests. Those beyond the node's drives own none. A read-only store
- * always has one process, and a store of one drive has one by default. Throws EndpointsError.
+ * always has one process, and a store of one drive has one by default. Throws EndpointsError for invalid endpoints.
  */
 export function processCount(
   options: Pick<ServerOptions, "processes" | "setDriveCount" | "address"> & { readonly readOnly?: boolean },

@@ -11,7 +11,7 @@ import type { SupervisorChannel } from "../runtime/supervisor-channel.ts";
 import { startServer } from "../server.ts";
 import { memoryShare, workerOptions } from "./process-count.ts";
 
-/** Resolves when the worker may exit. Throws like `startServer`. */
+/** Runs a worker process, and resolves when the worker may exit. Throws like `startServer`. */
 export async function runWorker(
   { options, endpoints }: { readonly options: ServerOptions; readonly endpoints: readonly string[] },
   runtime: Runtime,

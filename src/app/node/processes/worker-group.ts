@@ -81,8 +81,8 @@ export class WorkerGroup implements RunningSherd {
   private constructor(private readonly options: WorkerGroupOptions) {}
 
   /**
-   * Resolves when all workers serve. Throws WorkerStartError, ClusterError if the node must restart, or HttpError if
-   * the address cannot be bound.
+   * Starts the workers, and resolves when all of them serve. Throws WorkerStartError, ClusterError if the node must
+   * restart, or HttpError if the address cannot be bound.
    */
   static async start(options: WorkerGroupOptions): Promise<WorkerGroup> {
     const group = new WorkerGroup(options);

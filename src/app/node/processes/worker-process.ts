@@ -66,7 +66,7 @@ export class WorkerProcess {
     else this.unsent.push(message);
   }
 
-  /** Resolves with null if the worker does not respond in time. */
+  /** Sends a query to the worker. Resolves with null if the worker does not respond in time. */
   async query(query: Query): Promise<unknown> {
     let cancel = (): void => undefined;
     const value = await this.requests.open((id) => {

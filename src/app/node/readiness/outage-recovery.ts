@@ -79,7 +79,7 @@ export class OutageRecovery {
     return this.loop.stop();
   }
 
-  /** Peers see it, so that they agree on which nodes are unready. */
+  /** The state of this node's recovery. Peers see it, so that they agree on which nodes are unready. */
   get state(): NodeReport["recovery"] {
     if (this.isCatchingUp) return "catching-up";
     return this.options.clock.elapsedMs() - this.caughtUpMs < HANDOVER_MS ? "done" : "none";

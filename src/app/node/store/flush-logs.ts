@@ -17,7 +17,10 @@ const FLUSH = new RpcTopic(PEER_TOPIC.flushLogs, {
 const RESPONSE_MS = 2_000;
 const FLUSHES_MAX = 64;
 
-/** Serves the peers' requests from now on. The function returns a message for each drive or node that has failed. */
+/**
+ * Returns a function that flushes the commit logs of all nodes, and begins to serve the peers' requests to flush. The
+ * function returns a message for each drive or node that has failed.
+ */
 export function logFlusher(
   { peers, localSlots }: { readonly peers: Peers; readonly localSlots: readonly DriveSlot[] },
   { clock, rng }: { readonly clock: Timers; readonly rng: Rng },

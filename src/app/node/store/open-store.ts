@@ -101,6 +101,7 @@ export function startCodec(options: ServerOptions, runtime: Runtime): RunningCod
   };
 }
 
+/** Loads the codec with the configured instruction set. Throws if the library cannot be loaded. */
 export function codecOf(options: Pick<ServerOptions, "codecIsa">): Codec {
   return loadCodec({ isa: ISAS[options.codecIsa] });
 }

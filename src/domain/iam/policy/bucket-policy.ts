@@ -4,7 +4,7 @@ import { malformed } from "./policy-error.ts";
 import { lintPolicy, requireFewSlowPatterns } from "./policy-lint.ts";
 import { reachOf } from "./s3-actions.ts";
 
-/** Compiles a new policy for this bucket. Throws PolicyError. */
+/** Compiles a new policy for this bucket. Throws PolicyError if the policy is invalid or too large. */
 export function newBucketPolicy(document: Uint8Array, bucket: string): Policy {
   const policy = importedBucketPolicy(document, bucket);
   requireFewSlowPatterns(policy);
@@ -13,7 +13,10 @@ export function newBucketPolicy(document: Uint8Array, bucket: string): Policy {
   return policy;
 }
 
-/** Compiles a policy that is already in force elsewhere, even if a part of it can match nothing. Throws PolicyError. */
+/**
+ * Compiles a policy that is already in force elsewhere, even if a part of it can match nothing. Throws PolicyError if
+ * the policy is malformed, too large, or names another bucket.
+ */
 export function importedBucketPolicy(document: Uint8Array, bucket: string): Policy {
   const policy = parsePolicy(document, "resource");
   for (const statement of policy.statements) requireOwnResources(statement, bucket);

@@ -35,9 +35,9 @@ const MAGIC: Readonly<Record<Packing, readonly number[]>> = {
 };
 
 /**
- * Detects the compression format of a stream, and returns the decompressed stream. `broken` returns the error for a
- * stream that cannot be decompressed. Errors of the source are passed on. If `expected` is not null, a stream of
- * another format is an error, too.
+ * Detects the compression format of a stream, and returns the decompressed stream. The error from `broken` is thrown if
+ * the stream cannot be decompressed, or has another format than a non-null `expected`. Errors of the source are passed
+ * on.
  */
 export async function unpackStream(
   deps: UnpackDeps,

@@ -49,7 +49,10 @@ export type Archive = Pick<OpenedObject, "info" | "stream">;
 /** Called between the steps of reading a directory. It yields to other requests, and throws to cancel the work. */
 export type DirectoryPause = () => Promise<void>;
 
-/** Returns the first file of this name, or null. `known` is the cache of locations. */
+/**
+ * Returns the first file of this name, or null. `known` is the cache of locations. Throws ObjectError if the archive is
+ * damaged.
+ */
 export async function findMember(
   archive: Archive,
   name: string,
@@ -90,7 +93,7 @@ export interface ListMembersRequest {
   readonly limit: number;
 }
 
-/** Returns the next names in order. */
+/** Returns the next names in order. Throws ObjectError if the archive is damaged. */
 export async function listMembers(
   archive: Archive,
   request: ListMembersRequest,

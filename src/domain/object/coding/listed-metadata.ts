@@ -23,7 +23,7 @@ export interface ListedMetadata {
 
 /**
  * Returns metadata in the order of `objects`. An element is null if it may not be read, is a delete marker, or no
- * longer exists. Its `tagging` is "" if the tags may not be read.
+ * longer exists. Its `tagging` is "" if the tags may not be read. Throws QuorumError if too few drives respond.
  */
 export async function listedMetadataOf(
   ctx: ObjectContext,

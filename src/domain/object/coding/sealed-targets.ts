@@ -45,7 +45,7 @@ export function targetsMasterKey({ targets, targetsMeta }: TargetDocuments): str
   return targetsMeta.length === 0 || targets.length === 0 ? null : masterKeyIn(metadataOf(targetsMeta));
 }
 
-/** Returns the documents to store. An empty `json` removes them. */
+/** Returns the documents to store. An empty `json` removes them. Throws ObjectError if the KMS fails. */
 export async function sealTargets(transforms: Transforms, bucket: string, json: Uint8Array): Promise<TargetDocuments> {
   const nothing = new Uint8Array(0);
   if (transforms.kms === null || json.length === 0) return { targets: json, targetsMeta: nothing };

@@ -66,7 +66,10 @@ export function noSuchBucket(name: string): ObjectError {
   return new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: name });
 }
 
-/** Returns the bucket without waiting, or null if it was not looked up recently or does not exist. */
+/**
+ * Returns the bucket without waiting, or null if it was not looked up recently or does not exist. Throws like
+ * `checkBucketName`.
+ */
 export function knownBucket(ctx: ObjectContext, name: string): Bucket | null {
   checkBucketName(name);
   return ctx.buckets.known(name);

@@ -31,7 +31,10 @@ export interface Intent extends ObjectEvent {
 export interface EventSink {
   /** Whether a rule of the bucket or a listener may want events. If false, callers need not build any. */
   isWanted(bucket: ObjectEvent["bucket"]): boolean;
-  /** Resolves when the events are durable for all targets that want them. Throws QuorumError. */
+  /**
+   * Publishes events, and resolves when they are durable for all targets that want them. Throws QuorumError if too few
+   * drives respond.
+   */
   publish(events: readonly ObjectEvent[]): Promise<void>;
   /** Like `publish`, for reads: it neither waits nor fails. */
   publishLater(event: ObjectEvent): void;

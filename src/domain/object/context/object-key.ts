@@ -81,7 +81,10 @@ function pathOf({ bucket, key }: KeyBinding): string {
   return path.endsWith("/") ? path.slice(0, -1) : path;
 }
 
-/** Creates an object key, or takes `given`. Returns it with the metadata that contain its encrypted form. */
+/**
+ * Creates an object key, or takes `given`. Returns it with the metadata that contain its encrypted form. Throws
+ * ObjectError if a needed KMS is missing or unavailable, or does not have the master key.
+ */
 export async function newObjectKey(
   transforms: Transforms,
   place: KeyBinding,
@@ -117,7 +120,8 @@ export async function newObjectKey(
 
 /**
  * Encrypts a version's object key with a new data key of the KMS. Returns the MetaSys entries to change; null removes
- * one. They are opened once before, because they will replace the only way to the content. Throws ObjectError.
+ * one. They are opened once before, because they will replace the only way to the content. Throws ObjectError if the
+ * KMS fails or the object key cannot be decrypted.
  */
 export async function resealObjectKey(
   transforms: Transforms,
@@ -192,7 +196,10 @@ function parseContext(encoded: string): Map<string, string> {
   return context;
 }
 
-/** Decrypts the object key. `customerKey` is the client's key for SSE-C. Throws ObjectError. */
+/**
+ * Decrypts the object key. `customerKey` is the client's key for SSE-C. Throws ObjectError if the client's key is
+ * missing or wrong, if the KMS fails, or if the metadata is damaged.
+ */
 export async function openObjectKey(
   transforms: Opening,
   place: KeyBinding,

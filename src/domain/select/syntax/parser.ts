@@ -27,7 +27,7 @@ const NOT_THERE = new Set([
 ]);
 const ITEMS_MAX = 4096;
 
-/** Parses an S3 Select statement into a syntax tree. Throws SelectError. */
+/** Parses an S3 Select statement into a syntax tree. Throws SelectError for invalid or unsupported SQL. */
 export function parseSelect(sql: string): SelectStatement {
   const reader = new TokenReader(tokensOf(sql));
   if (!reader.takeWord("select")) {

@@ -88,7 +88,10 @@ export function tagsDigest(tagging: string): string {
   return Bun.hash.xxHash64(tags.toString()).toString(36);
 }
 
-/** Covers keys, ids and tags. ETags and storage classes are left out, because encryption and tiers differ by site. */
+/**
+ * Hashes the keys, version ids and tags of a range. ETags and storage classes are left out, because encryption and
+ * tiers differ by site.
+ */
 export function hashOf(entries: readonly ListedKey[]): string {
   const lines = entries.map(({ key, versions }) => [
     key,

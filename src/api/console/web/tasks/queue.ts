@@ -163,7 +163,7 @@ class TaskQueue {
     this.advance();
   }
 
-  /** Tasks change their progress in place. While there are any, subscribers are notified at a steady rate. */
+  /** Notifies the subscribers at a steady rate while there are tasks, because tasks change their progress in place. */
   private async publish(): Promise<void> {
     this.isPublishing = true;
     do {

@@ -101,7 +101,10 @@ export function DataTable<Row>(props: DataTableProps<Row>) {
   );
 }
 
-/** Clicks in a row's menu arrive at the row too, although the menu is elsewhere in the document. */
+/**
+ * Returns whether a click is on the row itself. Clicks in a row's menu arrive at the row too, although the menu is
+ * elsewhere in the document.
+ */
 function isOnRow({ target, currentTarget }: MouseEvent): boolean {
   return currentTarget.contains(target as Node) && !(target as Element).closest("a, button, .select");
 }

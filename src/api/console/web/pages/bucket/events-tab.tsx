@@ -37,7 +37,7 @@ function isSameTarget(arn: string, other: string): boolean {
   return targetName(arn) === targetName(other);
 }
 
-/** Shows nothing to a person who may not see the targets. */
+/** Shows the state of a rule's target, if the person may see the targets. */
 function TargetState({ info, arn }: { info: ServerInfo | undefined; arn: string }) {
   if (info === undefined) return null;
   if (!info.sqsARN?.some((one) => isSameTarget(one, arn)))

@@ -39,7 +39,7 @@ export function listTargets(bucket: string): Promise<Target[]> {
   return orElse(admin("GET", "list-remote-targets", { query: { bucket } }), [], NO_TARGET);
 }
 
-/** Does nothing if the target is gone, or if a rule names it. */
+/** Removes a remote target, unless it is gone or a rule names it. */
 export async function removeUnusedTarget(bucket: string, arn: string): Promise<void> {
   const removal = admin("DELETE", "remove-remote-target", { query: { bucket, arn } });
   await orElse(removal, null, NO_TARGET, "XMinioAdminRemoteRemoveDisallowed");

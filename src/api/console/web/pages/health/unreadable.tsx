@@ -12,7 +12,7 @@ import { Loaded } from "../../ui/states.tsx";
 
 const LOST_SHOWN = 250;
 
-/** Renders nothing while there are no such versions. */
+/** Shows the lost and quarantined versions, if there are any. */
 export function Unreadable({ lost, isCluster }: { lost: number; isCluster: boolean }) {
   const denied = useRights().denied("admin:Heal");
   const [dialog, open] = useDialog();

@@ -30,7 +30,7 @@ export const FILE_ICONS: Readonly<Record<FileKind, LucideIcon>> = {
   other: File,
 };
 
-/** Falls back on the content type, if the extension is unknown. */
+/** Returns a file's kind by its extension, or else by its content type. */
 export function fileKindOf(key: string, contentType = ""): FileKind {
   const byType = /^(?:image|video|audio|text)(?=\/)/.exec(contentType)?.[0] as FileKind | undefined;
   const known = KINDS.get(key.slice(key.lastIndexOf(".") + 1).toLowerCase());

@@ -3,7 +3,7 @@ import { Field } from "../../ui/fields.tsx";
 
 const MEGABYTE = 1_000_000;
 
-/** Returns "" for no limit. */
+/** Formats a limit in MB per second, or as "" for no limit. */
 export function bandwidthText(bytesPerSecond = 0): string {
   return bytesPerSecond === 0 ? "" : String(bytesPerSecond / MEGABYTE);
 }
