@@ -171,7 +171,7 @@ function requireTarget(iam: IamWriter, state: IamState, { kind, name }: PolicyHo
 }
 
 /** Checks that every named policy exists. Throws IamError with NoSuchPolicy otherwise. */
-export function requirePolicies(state: IamState, names: readonly string[]): void {
+function requirePolicies(state: IamState, names: readonly string[]): void {
   for (const name of names) {
     if (!state.policies.has(name)) throw new IamError("NoSuchPolicy", "The canned policy does not exist.");
   }

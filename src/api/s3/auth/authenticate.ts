@@ -615,7 +615,7 @@ function valueIn(query: Query, name: string): string | undefined {
  * Checks that a temporary key comes with its session token, and any other key without a token. Throws InvalidTokenId
  * otherwise.
  */
-export function requireSessionToken({ sessionToken }: FoundIdentity, given: string | undefined): void {
+function requireSessionToken({ sessionToken }: FoundIdentity, given: string | undefined): void {
   if (sessionToken === null && given === undefined) return;
 
   const wanted = Buffer.from(sessionToken ?? "");

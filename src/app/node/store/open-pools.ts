@@ -562,8 +562,9 @@ class PoolOpener {
   }
 
   /**
-   * Throws StartError if this release cannot run the feature level in the layout. Earlier checks can miss the level,
-   * for example if this node's drives were offline when the level was raised.
+   * Checks the feature level of the open store. Throws StartError if this release cannot run the feature level in the
+   * layout. Earlier checks can miss the level, for example if this node's drives were offline when the level was
+   * raised.
    */
   private refuseLevel({ layout }: Reports): void {
     const refusal = layout === null ? null : levelRefusal(layout.level ?? FIRST_LEVEL, this.deps.levels ?? LEVELS);
@@ -599,7 +600,7 @@ class PoolOpener {
   }
 }
 
-/** Throws StartError if there are drives, and not one of them can be used. */
+/** Checks that a drive is usable. Throws StartError if there are drives, and not one of them can be used. */
 async function refuseWithoutDrives(opened: readonly ManagedPool[]): Promise<void> {
   const slots = opened.flatMap(({ managed }) => managed.flatMap((one) => one.slots));
   const [first] = slots;

@@ -65,7 +65,7 @@ export async function inspectPools(
   return seen;
 }
 
-/** Throws StartError if a drive of this node is nested in another. */
+/** Checks the paths of this node's drives. Throws StartError if a drive of this node is nested in another. */
 export function refuseNested(pools: readonly Pick<InspectedPool, "options">[]): void {
   const own = pools.flatMap(({ options: { paths, endpoints, others } }) =>
     paths.filter((_, i) => (others?.remote(endpoints[i] as string) ?? null) === null),
@@ -104,7 +104,10 @@ export function missingPools({ layout, pools }: Reports, found: readonly PoolNam
   return missing.map(({ argument }) => argument);
 }
 
-/** Throws StartError if any pool is `missing`. The message shows what the drives say, and what the arguments say. */
+/**
+ * Refuses arguments that leave out a pool. Throws StartError if any pool is `missing`. The message shows what the
+ * drives say, and what the arguments say.
+ */
 export function refuseMissingPools(missing: readonly string[], reports: Reports, named: readonly PoolLayout[]): void {
   if (missing.length === 0) return;
 

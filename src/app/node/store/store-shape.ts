@@ -103,8 +103,8 @@ function refuseUnpublished(drives: readonly SeenDrive[]): void {
 }
 
 /**
- * Throws StartError if the highest feature level on any drive is unsupported. One drive is enough evidence, because the
- * other drives may have missed the update.
+ * Checks the feature level on the drives. Throws StartError if the highest feature level on any drive is unsupported.
+ * One drive is enough evidence, because the other drives may have missed the update.
  */
 function refuseLevel(drives: readonly SeenDrive[], levels: VersionRange): void {
   const [highest] = drives.flatMap((drive) => drive.levels).sort((a, b) => b.level - a.level);
@@ -150,7 +150,10 @@ function revertsUnrecordedResize(
   return withTarget.length > 0 && withSource.length > 0 && !withTarget.some((slot) => withSource.includes(slot));
 }
 
-/** False if `--resize-from` names nothing to move, such as a flag that was left in place. */
+/**
+ * Returns whether a resize has anything to do. False if `--resize-from` names nothing to move, such as a flag that was
+ * left in place.
+ */
 function isResizeNeeded(layouts: readonly PoolLayout[], last: ResizeNote | null, slots: readonly SeenSlot[]): boolean {
   const sources = layouts.filter(({ resize }) => resize?.isSource === true);
   const before = last === null ? [] : formerPools(last.from, 0);
@@ -189,8 +192,9 @@ function driveIn(layout: PoolLayout, format: DriveFormat): string {
 }
 
 /**
- * Throws EndpointsError for a single node whose drives have all been drained. After a cluster has shrunk to one node, a
- * removed node may be started with the same arguments, and would format a second, empty store.
+ * Refuses to start on drained drives. Throws EndpointsError for a single node whose drives have all been drained. After
+ * a cluster has shrunk to one node, a removed node may be started with the same arguments, and would format a second,
+ * empty store.
  */
 function refuseDrainedNode(named: readonly PoolLayout[], last: ResizeNote): void {
   if (named.some(({ endpoints }) => endpoints.some(isUrl))) return;
@@ -203,8 +207,8 @@ function refuseDrainedNode(named: readonly PoolLayout[], last: ResizeNote): void
 }
 
 /**
- * Throws EndpointsError if `--resize-from` names a finished resize, and the arguments name none of the store's pools.
- * Such a start would format a second, empty store.
+ * Checks the arguments after a finished resize. Throws EndpointsError if `--resize-from` names a finished resize, and
+ * the arguments name none of the store's pools. Such a start would format a second, empty store.
  */
 function refuseOtherStore(named: readonly PoolLayout[], last: ResizeNote, slots: readonly SeenSlot[]): void {
   const after = formerPools(last.to, 0);
@@ -219,7 +223,10 @@ function refuseOtherStore(named: readonly PoolLayout[], last: ResizeNote, slots:
   );
 }
 
-/** Throws EndpointsError unless the resize adds a pool, and the added pools are the last arguments. */
+/**
+ * Checks the order of the pools in a resize. Throws EndpointsError unless the resize adds a pool, and the added pools
+ * are the last arguments.
+ */
 function refuseOrder(layouts: readonly PoolLayout[], named: readonly PoolLayout[]): void {
   const added = layouts.filter(({ resize }) => resize?.isAdded === true);
   if (added.length === 0) {

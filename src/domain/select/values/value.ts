@@ -164,7 +164,7 @@ export function csvText(value: Value): string {
 }
 
 /** Formats a value as JSON. Throws SelectError if an object exceeds the length limit of a record. */
-export function jsonText(value: Value): string {
+function jsonText(value: Value): string {
   if (typeof value === "string") return JSON.stringify(value);
   if (value === undefined || value === null) return "null";
   if (value instanceof Decimal) return value.text;

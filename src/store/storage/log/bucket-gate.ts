@@ -9,7 +9,10 @@ export class BucketGate {
   private readonly watchers = new Map<string, PromiseWithResolvers<void>>();
   private readonly known = new Set<string>();
 
-  /** Returns false if the bucket is being removed. Each call that returns true needs a `leave`. */
+  /**
+   * Registers an operation in a bucket. Returns false if the bucket is being removed. Each call that returns true needs
+   * a `leave`.
+   */
   enter(bucket: string): boolean {
     if (this.closed.has(bucket)) return false;
     this.inside.set(bucket, (this.inside.get(bucket) ?? 0) + 1);

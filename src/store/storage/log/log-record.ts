@@ -135,7 +135,7 @@ export class RecordWriter {
   private readonly buffer: Buffer;
   private at = 0;
 
-  /** `salt`: the log's salt, a u32. */
+  /** Creates a writer of records into `bytes`. `salt` is the log's salt, a u32. */
   constructor(
     readonly bytes: Uint8Array,
     private readonly salt: number,

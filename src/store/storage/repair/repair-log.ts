@@ -119,7 +119,7 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   }
 }
 
-/** Throws RepairError for a later release's log, because a repair would drop the records that it cannot decode. */
+/** Refuses a later release's log with RepairError, because a repair would drop the records that it cannot decode. */
 function refuseNewer(root: string, what: string): never {
   fail(root, `${what}. ${NEWER_LOG_ADVICE}`, 0);
 }

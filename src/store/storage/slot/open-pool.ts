@@ -299,7 +299,7 @@ function problemOf({ isUnresponsive, problem, reading, mount, directory, remote 
   return mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
 }
 
-/** Throws StartError if two endpoints lead to the same directory. */
+/** Checks that no two endpoints lead to the same directory, and throws StartError otherwise. */
 function refuseDuplicateDrives(roots: readonly Root[]): void {
   const seen = new Map<string, string>();
   for (const root of roots) {
@@ -317,7 +317,7 @@ function refuseDuplicateDrives(roots: readonly Root[]): void {
 
 // ---- a fresh pool
 
-/** Throws StartError if the unformatted drives fail a check of `fresh-pool.ts`. */
+/** Runs the checks of `fresh-pool.ts` on unformatted drives, and throws StartError if a check fails. */
 async function refuseUnsafeFormat(
   deps: DriveDeps & { readonly setSize: number },
   roots: readonly Root[],
