@@ -167,7 +167,7 @@ function runtimeOf({ options, name }: OnDrives, fields?: LogFields): CommandRunt
   };
 }
 
-/** `files`: the setting files that the command line has read. */
+/** Runs the server, in one process or several. `files` are the setting files that the command line has read. */
 async function serve(command: OnDrives, files: Assignment["files"]): Promise<void> {
   const { options, endpoints } = command;
   const processes = processCount(options, endpoints, {

@@ -13,10 +13,7 @@ const POOL = /(?:\b(\w+)(?: =|:) )?\bnew (?:Semaphore|BlockPool|\w+Shares|TurnBu
 const ROWS: Readonly<Record<string, readonly string[]>> = {
   "connections to the S3 port": ["base/http/shared-limits.ts connections", "base/http/tls-acceptor.ts unnamed"],
   "event loop time for reading": ["base/http/server.ts budget", "base/http/server.ts sending"],
-  "event loop time for evaluating": [
-    "domain/iam/policy/policy-turns.ts waiting",
-    "base/sys/shared-turns.ts waiting",
-  ],
+  "event loop time for evaluating": ["domain/iam/policy/policy-turns.ts waiting", "base/sys/shared-turns.ts waiting"],
   "buffers of reads": [
     "app/node/store/assemble-store.ts blocks",
     "app/node/store/assemble-store.ts readBlocks",
