@@ -41,7 +41,8 @@ const STORED = z.object({
   documents: z.record(z.string(), z.string()),
   counterparts: z.record(z.string(), z.array(Time).readonly()).optional(),
 });
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "buckets/<bucket>/.sherd-documents.json",
   version: 1,
   schema: STORED,

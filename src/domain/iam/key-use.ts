@@ -9,7 +9,8 @@ const PATH = "config/sherd-history/key-use.json";
 const DAY_MS = 86_400_000;
 /** Days are counted from 1970, in UTC. */
 const STORED = z.object({ sinceDay: z.number(), days: z.array(z.tuple([z.string(), z.number()])) });
-const DOCUMENT = documentType({ name: PATH, version: 1, schema: STORED, ifDamaged: "empty" });
+/** @storedFormat */
+export const DOCUMENT = documentType({ name: PATH, version: 1, schema: STORED, ifDamaged: "empty" });
 
 export interface LastUses {
   /** The start of the day on which recording began. */

@@ -16,7 +16,8 @@ const REVISION = z.object({
 });
 export type PolicyRevision = z.output<typeof REVISION>;
 
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "config/sherd-history/policies/<hash>.json",
   version: 1,
   schema: z.object({ entries: z.array(REVISION) }),

@@ -32,7 +32,8 @@ export const ENTRIES = z.array(
 );
 export type LedgerEntry = z.infer<typeof ENTRIES>[number];
 
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: PATH,
   version: 1,
   schema: z.object({ entries: ENTRIES }),

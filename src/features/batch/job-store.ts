@@ -61,7 +61,8 @@ const RECORD = z.object({
 });
 export type JobRecord = z.infer<typeof RECORD>;
 
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "config/sherd-batch/<job>.json",
   version: 1,
   schema: RECORD,

@@ -28,7 +28,8 @@ const STATE = z.object({
 });
 export type BucketState = z.infer<typeof STATE>;
 
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "config/sherd-lifecycle/<bucket>.json",
   version: 1,
   schema: STATE,

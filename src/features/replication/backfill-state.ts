@@ -29,8 +29,11 @@ const Scan = z.object({
 export type Scan = z.infer<typeof Scan>;
 
 const STORED = z.object({ created: z.string(), scans: z.array(Scan) });
-/** Losing it only repeats the backfill. */
-const DOCUMENT = documentType({
+/**
+ * Losing it only repeats the backfill.
+ * @storedFormat
+ */
+export const DOCUMENT = documentType({
   name: "buckets/<bucket>/.sherd-replication.json",
   version: 1,
   schema: STORED,

@@ -19,7 +19,8 @@ export const FormerGroups = z.object({
 });
 export type FormerGroups = z.infer<typeof FormerGroups>;
 
-const DOCUMENT = documentType({ name: PATH, version: 1, schema: FormerGroups, ifDamaged: "throw" });
+/** @storedFormat */
+export const DOCUMENT = documentType({ name: PATH, version: 1, schema: FormerGroups, ifDamaged: "throw" });
 
 /** Reads the groups to which this site has belonged, or returns null if the site has never had to note a group. */
 export function readFormerGroups(documents: ConfigDocuments): Promise<FormerGroups | null> {

@@ -23,8 +23,11 @@ const SHARD = z.object({
   token: z.string(),
   subjects: z.array(z.tuple([z.string(), SubjectState])),
 });
-/** A damaged shard must not count as empty: its subjects would look new, and override later changes elsewhere. */
-const DOCUMENT = documentType({
+/**
+ * A damaged shard must not count as empty: its subjects would look new, and override later changes elsewhere.
+ * @storedFormat
+ */
+export const DOCUMENT = documentType({
   name: "config/sherd-sites/ledger/<shard>.json",
   version: 1,
   schema: SHARD,

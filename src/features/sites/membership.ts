@@ -71,7 +71,8 @@ const Stored = z.object({
 });
 export type StoredMembership = z.infer<typeof Stored>;
 
-const DOCUMENT = documentType({ name: MEMBERSHIP_PATH, version: 1, schema: Stored, ifDamaged: "throw" });
+/** @storedFormat */
+export const DOCUMENT = documentType({ name: MEMBERSHIP_PATH, version: 1, schema: Stored, ifDamaged: "throw" });
 
 /**
  * Merges two lists of one group. The removals of both count: a site that is being removed could otherwise stay, by

@@ -43,7 +43,8 @@ const PAUSE_FACTOR = 2;
 const PAUSE_MS_MAX = 1_000;
 const EMPTY = new Uint8Array(0);
 
-const SINCE = documentType({
+/** @storedFormat */
+export const SINCE = documentType({
   name: SINCE_PATH,
   version: 1,
   schema: z.object({ sinceMs: z.int() }),

@@ -22,7 +22,8 @@ const RECORD = z.discriminatedUnion("kind", [
 ]);
 export type JournalRecord = z.infer<typeof RECORD>;
 
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "config/sherd-tier-journal/<0-f>/<hash>.json",
   version: 1,
   schema: RECORD,

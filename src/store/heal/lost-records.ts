@@ -34,7 +34,8 @@ const RECORD = z.object({
 });
 export type LostRecord = z.infer<typeof RECORD>;
 
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "sherd/lost/<0-f>/<name>",
   version: 1,
   schema: RECORD,

@@ -53,7 +53,8 @@ const STATUS = z.object({
 export type FailedKey = z.infer<typeof FAILED_KEY>;
 export type JobStatus = z.infer<typeof STATUS>;
 
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "sherd/<job>/position.json",
   version: 1,
   schema: STATUS,

@@ -21,7 +21,8 @@ export type KeyRecord = z.infer<typeof RECORD>;
 
 const RECORDS = z.object({ keys: z.array(RECORD) });
 
-const DOCUMENT = documentType({ name: PATH, version: 1, schema: RECORDS, ifDamaged: "empty" });
+/** @storedFormat */
+export const DOCUMENT = documentType({ name: PATH, version: 1, schema: RECORDS, ifDamaged: "empty" });
 
 /** Returns the document of a store. */
 export function keyRecordsOf(store: Store): StoredDocument<z.infer<typeof RECORDS>> {

@@ -31,7 +31,8 @@ export type Point = readonly [timeMs: number, sample: HistorySample];
 const CHUNK = z.object({ names: z.array(z.string()), rows: z.array(z.array(z.number().nullable())) });
 type Chunk = z.infer<typeof CHUNK>;
 
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "config/sherd-history/<node>/<step>-<number>.json",
   version: 1,
   schema: CHUNK,

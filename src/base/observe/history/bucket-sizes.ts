@@ -15,7 +15,8 @@ const READS_AT_ONCE = 4;
 const SNAPSHOT = z.object({ day: z.number(), timeMs: z.number(), sizes: z.array(z.tuple([z.string(), z.number()])) });
 type Snapshot = z.output<typeof SNAPSHOT>;
 
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "config/sherd-history/buckets/<number>.json",
   version: 1,
   schema: SNAPSHOT,

@@ -24,7 +24,8 @@ const NODES_AT_ONCE = 4;
 type Row = [timeMs: number, bucket: string, totals: number[]];
 const ROWS = z.array(z.tuple([z.number(), z.string(), z.array(z.number())]));
 const RECENT = new RpcTopic(PEER_TOPIC.recentBucketTraffic, { request: z.object({}), response: ROWS });
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "config/sherd-history/<node>/traffic-<number>.json",
   version: 1,
   schema: z.object({ entries: ROWS }),

@@ -30,7 +30,8 @@ const EVENTS = z.array(
   }),
 );
 const RECENT = new RpcTopic(PEER_TOPIC.recentEvents, { request: z.object({}), response: EVENTS });
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "config/sherd-history/<node>/events.json",
   version: 1,
   schema: z.object({ entries: EVENTS }),

@@ -60,7 +60,8 @@ export const COMPARISON = z.object({
 export type Comparison = z.infer<typeof COMPARISON>;
 
 const STORED = z.object({ created: z.string(), targets: z.array(COMPARISON) });
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "config/sherd-comparison/<bucket>.json",
   version: 1,
   schema: STORED,

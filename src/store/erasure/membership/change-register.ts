@@ -54,8 +54,11 @@ const CHANGES = z.object({
 });
 type Changes = z.infer<typeof CHANGES>;
 
-/** A damaged register counts as empty, which makes every node reload all documents. */
-const DOCUMENT = documentType({ name: PATH, version: 1, schema: CHANGES, ifDamaged: "empty" });
+/**
+ * A damaged register counts as empty, which makes every node reload all documents.
+ * @storedFormat
+ */
+export const DOCUMENT = documentType({ name: PATH, version: 1, schema: CHANGES, ifDamaged: "empty" });
 const NO_CHANGES: Changes = { count: 0, paths: [] };
 
 /** Refreshes a cache for these documents. Null: any document may have changed. */

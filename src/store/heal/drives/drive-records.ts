@@ -26,7 +26,8 @@ const RECORD = z.object({
   model: text,
   serial: text,
 });
-const DOCUMENT = documentType({
+/** @storedFormat */
+export const DOCUMENT = documentType({
   name: "sherd/drives/<position>",
   version: 1,
   schema: RECORD,

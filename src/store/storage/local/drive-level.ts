@@ -23,7 +23,8 @@ const LEVEL_NOTE = z.object({
 });
 export type LevelNote = z.infer<typeof LEVEL_NOTE>;
 
-const LEVEL_DOCUMENT = documentType({ name: "sherd/level", version: 1, schema: LEVEL_NOTE, ifDamaged: "throw" });
+/** @storedFormat */
+export const LEVEL_DOCUMENT = documentType({ name: "sherd/level", version: 1, schema: LEVEL_NOTE, ifDamaged: "throw" });
 
 export type FoundLevel =
   | { readonly kind: "noted"; readonly note: LevelNote }

@@ -27,7 +27,8 @@ export const RESIZE_NOTE = z.object({
 });
 export type ResizeNote = z.infer<typeof RESIZE_NOTE>;
 
-const DOCUMENT = documentType({ name: "sherd/resize", version: 1, schema: RESIZE_NOTE, ifDamaged: "empty" });
+/** @storedFormat */
+export const DOCUMENT = documentType({ name: "sherd/resize", version: 1, schema: RESIZE_NOTE, ifDamaged: "empty" });
 
 /** The notes of all slots of the drive at `root`. One that cannot be read is left out. Throws NewerDocumentError. */
 export async function readResizeNotes(disk: DriveDisk, root: string): Promise<ResizeNote[]> {
