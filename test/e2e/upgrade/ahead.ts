@@ -77,7 +77,7 @@ const CALL: readonly Edit[] = [
 const MEMBER: readonly Edit[] = [
   before(
     "src/store/cluster/hello.ts",
-    "export interface DriveStatus {",
+    "interface DriveStatus {",
     'import { shape, since } from "./wire/shape.ts";\n',
   ),
   before(
