@@ -315,9 +315,9 @@ export class CommitLog {
   /**
    * Sets a timer that writes the queued settles, unless a batch carries the settles first.
    *
-   * Crash: (1) a write is acknowledged, and the logs become idle; (2) the node crashes; (3) some drives lose the
-   * write's record. One durable settle proves that the write is committed. Without the timer, no drive would have that
-   * proof, and a resolver could roll the write back.
+   * Crash: (1) a write is acknowledged, and the logs become idle; (2) the node crashes; (3) the write's record,
+   * although synced, is lost on some faulty drives. One durable settle proves that the write is committed. Without the
+   * timer, no drive would have that proof, and a resolver could roll the write back.
    */
   private scheduleFlush(): void {
     if (this.isFlushScheduled || this.settles.length === 0) return;
