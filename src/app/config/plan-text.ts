@@ -6,6 +6,7 @@
 import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
 import { addSpace, countSharers, type SharedSpace, type Space, shareOf, usableSpace } from "#base/core/shared-space.ts";
+import { spareMajorityOf } from "#store/erasure/set/quorum.ts";
 import type { PoolLayout } from "./endpoints.ts";
 
 /** The result of inspecting a drive's path. */
@@ -115,6 +116,5 @@ function escapedLines(keys: number): readonly string[] {
  * How many drives of a set may be offline while it still accepts writes. A write needs a majority and a spare shard.
  */
 export function spareForWrites(setSize: number, parity: number): number {
-  const fewest = setSize >= 4 ? Math.ceil(setSize / 2) + 1 : Math.floor(setSize / 2) + 1;
-  return Math.min(parity, setSize - fewest);
+  return Math.min(parity, setSize - spareMajorityOf(setSize));
 }

@@ -7,6 +7,7 @@ import { z } from "zod";
 import { documentType } from "#base/core/formats/document-type.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import { readQuorum } from "#store/erasure/set/quorum.ts";
 
 const count = z.number().default(0);
 const time = z.number().nullable().default(null);
@@ -98,7 +99,7 @@ export function estimatedEndMs(status: JobStatus, nowMs: number): number | null 
 export async function loadStatus(set: ErasureSet, note: string): Promise<JobStatus> {
   const outcomes = await set.each((drive) => drive.maintenance.readNote(note));
   const responses = outcomes.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
-  if (2 * responses.length < set.size) {
+  if (responses.length < readQuorum(set.size)) {
     throw new QuorumError("ReadQuorum", `${responses.length} of ${set.size} drives of the set responded`);
   }
   let best = emptyStatus();

@@ -8,7 +8,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { POOL_META_PATH } from "#store/erasure/layout/pool-meta.ts";
 import { walkSet } from "#store/erasure/repair/walk-set.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { isOnline } from "#store/erasure/set/quorum.ts";
+import { isOnline, readQuorum } from "#store/erasure/set/quorum.ts";
 import { HEALED_SYSTEM_FOLDERS, SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import type { Entry, Pass } from "./job.ts";
 import { bucketsOfSet } from "./set-buckets.ts";
@@ -103,7 +103,7 @@ export async function waitForIndexes(set: ErasureSet, signal: AbortSignal, of: "
 export function requireQuorum(set: ErasureSet): void {
   const online = set.present().filter((position) => isOnline(set.drives[position] ?? null));
   const complete = online.filter((position) => !set.rebuilding.has(position)).length;
-  if (online.length >= set.dataShards && 2 * complete >= set.size) return;
+  if (online.length >= set.dataShards && complete >= readQuorum(set.size)) return;
 
   throw new QuorumError(
     "ReadQuorum",

@@ -22,7 +22,7 @@ import type { Pools } from "#store/erasure/pools/pools.ts";
 import { type Spaces, StoreSpace } from "#store/erasure/pools/set-space.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { setHealth } from "#store/erasure/set/health.ts";
-import { isOnline } from "#store/erasure/set/quorum.ts";
+import { isOnline, majorityOf } from "#store/erasure/set/quorum.ts";
 import { type PhysicalDrive, physicalDrives, secondPositionOf } from "#store/heal/drives/physical-drives.ts";
 import type { HealReports } from "#store/heal/heal-report.ts";
 import { type HealingDrive, type HealStatus, healStatus } from "#store/heal/heal-status.ts";
@@ -245,7 +245,7 @@ function setRow(set: ErasureSet, troubled: readonly DriveRow[], space: StoreSpac
   const online = set.size - count(...NOT_ONLINE);
   const rebuilding = count("rebuilding");
   // If most drives of a set need a rebuild, they serve reads meanwhile (`trustReplacedDrives`).
-  const areTrusted = 2 * rebuilding > set.size && set.rebuilding.size === 0;
+  const areTrusted = rebuilding >= majorityOf(set.size) && set.rebuilding.size === 0;
   const intact = areTrusted ? Math.min(online, readQuorum) : online - rebuilding;
 
   // A write that a drive missed has fewer shards, but it was acknowledged with at least one to spare (ADR 0057).

@@ -18,7 +18,7 @@ import { isReadable } from "#store/storage/xl-meta/xl-meta.ts";
 import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { takeNext, takeUntil } from "../set/overdue-calls.ts";
-import { majorityOf, minimalQuorum, spareMajorityOf, writeQuorum } from "../set/quorum.ts";
+import { majorityOf, minimalQuorum, readQuorum, spareMajorityOf, writeQuorum } from "../set/quorum.ts";
 import { isOutdated } from "./evidence-age.ts";
 import { agreeing, InDoubt, type KeyReading, reconcileKey, UnstableKey } from "./reconcile-key.ts";
 import { addVanished } from "./vanished-copies.ts";
@@ -263,7 +263,7 @@ function mayBeChanging(set: ErasureSet, { merged, states, rolledBack }: KeyReadi
     newest = state.stamp;
   }
 
-  if (2 * shown < set.size) return true;
+  if (shown < readQuorum(set.size)) return true;
 
   // Read again if a drive with the newest stamp differs from the result while another drive is older. Race:
   // 1. Drive 1 responds with version A.

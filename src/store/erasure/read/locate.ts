@@ -96,7 +96,7 @@ export function isSameReading(before: LocatedKey, after: LocatedKey): boolean {
       if (state.stamp !== now.stamp || state.promised !== now.promised) return false;
       compared++;
     }
-    return 2 * compared >= states.length;
+    return compared >= readQuorum(states.length);
   });
 }
 

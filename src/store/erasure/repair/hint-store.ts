@@ -19,7 +19,7 @@ import { FOREIGN_NOTE } from "#store/storage/local/foreign-note.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { CommittedWrite, HintSink } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { isOnline } from "../set/quorum.ts";
+import { isOnline, majorityOf } from "../set/quorum.ts";
 import { type Hint, HintQueue, type HintSegment } from "./hint-queue.ts";
 
 const FLUSH_MS = 500;
@@ -288,7 +288,7 @@ export class HintStore implements HintSink {
   }
 
   private isMajority(runs: readonly (number | null)[]): boolean {
-    return runs.filter((run) => run !== null).length > this.set.size / 2;
+    return runs.filter((run) => run !== null).length >= majorityOf(this.set.size);
   }
 
   private advance(): void {

@@ -9,7 +9,7 @@ import { spacesOf } from "#store/erasure/pools/set-space.ts";
 import { HintStore } from "#store/erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
 import { ErasureSet, type SetHooks, type SetResources } from "#store/erasure/set/erasure-set.ts";
-import { spareQuorumFor } from "#store/erasure/set/quorum.ts";
+import { majorityOf, spareQuorumFor } from "#store/erasure/set/quorum.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { clearRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import type { DriveRecord } from "#store/storage/slot/drive-identity.ts";
@@ -138,7 +138,7 @@ export class ManagedSet implements SetOfSlot {
   trustReplacedDrives(): void {
     const { set, slots } = this;
     const marked = [...slots.keys()].filter((position) => slots[position]?.isReplaced === true);
-    if (marked.length <= Math.floor(set.size / 2) || marked.every((position) => !set.rebuilding.has(position))) return;
+    if (marked.length < majorityOf(set.size) || marked.every((position) => !set.rebuilding.has(position))) return;
 
     const message = `${marked.length} of ${set.size} drives of a set need a rebuild: objects that no drive has count as deleted`;
     this.log.warn("drives counted in quorum before rebuild", { message });

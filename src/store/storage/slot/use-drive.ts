@@ -103,7 +103,10 @@ export interface PoolOfSlot extends SlotContext {
   readonly endpoints: readonly string[];
 }
 
-/** True if `whole` intact drives in a set of `size` are enough to determine what an empty drive must hold. */
+/**
+ * True if `whole` intact drives in a set of `size` are enough to determine what an empty drive must hold. The threshold
+ * is `readQuorum` in erasure/set/quorum.ts, which this lower layer cannot import.
+ */
 export function canRebuild(whole: number, size: number): boolean {
   return whole >= Math.ceil(size / 2);
 }
