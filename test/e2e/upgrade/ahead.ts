@@ -75,11 +75,7 @@ const CALL: readonly Edit[] = [
 
 /** The facts of a hello, which other members follow. */
 const MEMBER: readonly Edit[] = [
-  before(
-    "src/store/cluster/hello.ts",
-    "interface DriveStatus {",
-    'import { shape, since } from "./wire/shape.ts";\n',
-  ),
+  before("src/store/cluster/hello.ts", "interface DriveStatus {", 'import { shape, since } from "./wire/shape.ts";\n'),
   before(
     "src/store/cluster/hello.ts",
     "});\n\nexport const hello",
