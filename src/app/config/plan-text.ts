@@ -6,7 +6,6 @@
 import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
 import { addSpace, countSharers, type SharedSpace, type Space, shareOf, usableSpace } from "#base/core/shared-space.ts";
-import { spareMajorityOf } from "#store/erasure/set/quorum.ts";
 import type { PoolLayout } from "./endpoints.ts";
 
 /** The result of inspecting a drive's path. */
@@ -114,7 +113,9 @@ function escapedLines(keys: number): readonly string[] {
 
 /**
  * How many drives of a set may be offline while it still accepts writes. A write needs a majority and a spare shard.
+ * The formula repeats `spareMajorityOf` in store/erasure/set/quorum.ts, which this layer cannot import.
  */
 export function spareForWrites(setSize: number, parity: number): number {
-  return Math.min(parity, setSize - spareMajorityOf(setSize));
+  const spareMajority = setSize >= 4 ? Math.ceil(setSize / 2) + 1 : Math.floor(setSize / 2) + 1;
+  return Math.min(parity, setSize - spareMajority);
 }

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { spareForWrites } from "#app/config/plan-text.ts";
 import {
   type ChangeShape,
   copiesMin,
@@ -21,6 +22,7 @@ import {
   versionWriteQuorum,
   writeQuorum,
 } from "#store/erasure/set/quorum.ts";
+import { canRebuild } from "#store/storage/slot/use-drive.ts";
 import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 
 type Kind = ChangeShape["kind"];
@@ -144,4 +146,15 @@ test.each([
     holdersMin: holdersMin(size),
     healthQuorum: healthQuorum(size, m),
   });
+});
+
+test("the formulas in layers that cannot import quorum.ts agree with quorum.ts", () => {
+  for (let drives = 1; drives <= 16; drives++) {
+    expect(canRebuild(readQuorum(drives), drives)).toBe(true);
+    expect(canRebuild(readQuorum(drives) - 1, drives)).toBe(false);
+
+    for (let parity = 0; 2 * parity <= drives; parity++) {
+      expect(spareForWrites(drives, parity)).toBe(drives - healthQuorum(drives, parity));
+    }
+  }
 });
