@@ -42,8 +42,8 @@ export const SPACE_MUTANTS: readonly Mutant[] = [
     file: "src/store/storage/commit/drive-log.ts",
     find: "overlay.oldest()?.doubt != null",
     replace: "false",
-    by,
-    test: "do not wait for each other",
+    by: "test/unit/store/storage/busy-log.test.ts",
+    test: "in-doubt writes fill the log",
   },
   {
     name: "space: a write in doubt pins the images after it",
