@@ -8,7 +8,7 @@ import { seedsToRun } from "../../support/seeded.ts";
 import { randomGroupRun } from "./random-group.ts";
 
 /** A user changes his key before his revocation has arrived. None of the first 40 seeds has that. */
-const RARE_SEEDS = [55];
+const RARE_SEEDS = [47, 55];
 const SEEDS = IS_LONG ? seedsToRun(40, RARE_SEEDS) : seedsToRun(1);
 
 test.each(SEEDS)("promises between sites, seed %d", randomGroupRun);
