@@ -106,6 +106,11 @@ export function parseEvent(line: string, path?: string): BucketEvent | null {
   return DOCUMENT.decode(Buffer.from(line), path);
 }
 
+/** Validates the fields of an event from another source than the journal. Returns null if they are invalid. */
+export function validEvent(fields: unknown): BucketEvent | null {
+  return BUCKET_EVENT.safeParse(fields).data ?? null;
+}
+
 /** Returns the record as JSON. Targets get the key form-encoded, listeners plain. */
 export function recordOf(event: BucketEvent, { id, region, hostId }: Deployment, key = formEncoded(event.key)): string {
   const { bucket, request, origin, metadata } = event;

@@ -4,7 +4,7 @@ import { mapLimit } from "#base/core/map-limit.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import type { Log } from "#base/observe/log.ts";
 import type { QueueDirs } from "#base/sys/targets/queue-dir.ts";
-import { type BucketEvent, parseEvent } from "./event.ts";
+import { type BucketEvent, validEvent } from "./event.ts";
 import type { TargetQueue } from "./target-queue.ts";
 
 const FILES_AT_ONCE = 64;
@@ -88,22 +88,20 @@ function eventOf(line: string): BucketEvent {
 
   const { s3, source, responseElements: response } = record;
   const request = [record.userIdentity.principalId, source.host, response["x-amz-request-id"] ?? ""];
-  const event = parseEvent(
-    JSON.stringify({
-      name: record.eventName,
-      bucket: s3.bucket.name,
-      key: decodeURIComponent(s3.object.key.replaceAll("+", " ")),
-      timeMs: Date.parse(record.eventTime),
-      sequencer: s3.object.sequencer,
-      versionId: s3.object.versionId,
-      size: s3.object.size,
-      etag: s3.object.eTag,
-      metadata: s3.object.userMetadata,
-      origin: response["x-minio-origin-endpoint"] ?? "",
-      request: record.requestParameters === null ? undefined : request,
-      agent: source.userAgent,
-    }),
-  );
+  const event = validEvent({
+    name: record.eventName,
+    bucket: s3.bucket.name,
+    key: decodeURIComponent(s3.object.key.replaceAll("+", " ")),
+    timeMs: Date.parse(record.eventTime),
+    sequencer: s3.object.sequencer,
+    versionId: s3.object.versionId,
+    size: s3.object.size,
+    etag: s3.object.eTag,
+    metadata: s3.object.userMetadata,
+    origin: response["x-minio-origin-endpoint"] ?? "",
+    request: record.requestParameters === null ? undefined : request,
+    agent: source.userAgent,
+  });
 
   if (event === null) throw new Error("it is not an event record");
   return event;
