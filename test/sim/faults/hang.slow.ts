@@ -4,8 +4,9 @@
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
-import { Op } from "#base/sys/disk.ts";
+import { Errno, Op } from "#base/sys/disk.ts";
 import type { SimulatedClock } from "../../support/seeded.ts";
+import { rejectionOf } from "../rejection-of.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, getBytes, guardedStore, putBytes, type SimulatedStore } from "../simulated-store.ts";
 
@@ -48,4 +49,13 @@ test("a PUT and a GET end when a drive hangs at any kind of step, and the drive 
     expect(set.drives.map((drive) => drive?.state)).toEqual(["ok", "ok", "ok", "ok"]);
     expect({ op, free: set.resources.blocks.lentBytes + set.resources.blocks.strayBytes }).toEqual({ op, free: 0 });
   }
+});
+
+test("a failed upload does not report a slow drive as offline", async () => {
+  const { disk, clock, pools, set } = await guarded(1);
+  set.writeTimeout.countGivenUp(1, 1); // an earlier write has left the second drive behind
+  disk.fail({ prefix: "/d3", effect: Errno.EIO });
+
+  const error = await inTime(clock, rejectionOf(putBytes(pools, "key", BODY)));
+  expect(String(error)).toContain("1 not responding, 1 failing");
 });

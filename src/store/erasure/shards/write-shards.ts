@@ -302,7 +302,7 @@ export class ShardFiles {
     for (const position of hanging) {
       const isUnresponsive = set.drives[position]?.isUnresponsive === true;
       const needed = isUnresponsive ? Math.max(this.wanted, this.quorum) : this.quorum;
-      if (others >= needed) this.fail(position, new DriveError("Faulty", `${set.drives[position]?.endpoint} hangs`));
+      if (others >= needed) this.fail(position, new DriveError("Timeout", `${set.drives[position]?.endpoint} hangs`));
     }
   }
 
