@@ -2,16 +2,31 @@
  * CopyObject creates a new version with the content of another one. Metadata and tags are copied or replaced by their
  * directives. Source: docs/reference/s3.md §4.6, §3.4.
  */
+import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { modeOf } from "#domain/bucket/versioning.ts";
+import type { StoredVersion } from "#store/erasure/store.ts";
 import { CopiedBody } from "./coding/copied-body.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";
 import { evaluateReadConditions, preconditionFailed } from "./context/precondition.ts";
 import { RESTORE_KEYS } from "./context/remote-data.ts";
-import type { CopyObjectRequest, CopyObjectResult, CopySource, OpenedObject, VersionInfo } from "./context/types.ts";
-import { modTimeMs, REDIRECT_LOCATION_KEY } from "./context/version-info.ts";
+import type {
+  AcceptedWrite,
+  CopyObjectRequest,
+  CopyObjectResult,
+  CopySource,
+  OpenedObject,
+  VersionInfo,
+} from "./context/types.ts";
+import {
+  actualSize,
+  modTimeMs,
+  REDIRECT_LOCATION_KEY,
+  STORAGE_CLASS_KEY,
+  TAGGING_KEY,
+} from "./context/version-info.ts";
 import { openObject } from "./get-object.ts";
 import { requireLockable } from "./object-lock.ts";
 import { NULL_VERSION, putObject, requireConditions } from "./put-object.ts";
@@ -26,6 +41,11 @@ const NOT_COPIED = [
   REDIRECT_LOCATION_KEY,
 ];
 const LOCK_PREFIX = "x-amz-object-lock-";
+/** Attempts for a copy onto the same key. An attempt fails only if another change of the key succeeds meanwhile. */
+const ATTEMPTS_MAX = 10;
+
+/** A concurrent write has changed what a copy onto the same key takes from its source. */
+class SourceChanged extends Error {}
 
 /** Opens the source of a copy and checks its conditions. Throws ObjectError, whose details name the source. */
 export async function openSource(ctx: ObjectContext, source: CopySource): Promise<OpenedObject> {
@@ -58,10 +78,33 @@ function ofSource(error: ObjectError, { bucket, key, versionId }: CopySource): O
 
 /**
  * Copies a version to a new version of the target key. Throws ObjectError if the source cannot be opened or the write
- * is refused, and QuorumError if too few drives respond.
+ * is refused, and QuorumError if too few drives respond or the key keeps changing.
  */
 export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest): Promise<CopyObjectResult> {
   checkKey(request.key);
+
+  // The client may have received the version id already, so all attempts must use the same id.
+  let newVersionId: string | undefined;
+  const onAccepted = (write: AcceptedWrite): void => {
+    if (write.versionId !== null && write.versionId !== NULL_VERSION) newVersionId = write.versionId;
+    request.onAccepted?.(write);
+  };
+
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    try {
+      return await copyOnce(ctx, { ...request, onAccepted }, newVersionId);
+    } catch (error) {
+      if (!(error instanceof SourceChanged)) throw error;
+    }
+  }
+  throw new QuorumError("WriteQuorum", "the object kept changing while it was copied onto itself");
+}
+
+async function copyOnce(
+  ctx: ObjectContext,
+  request: CopyObjectRequest,
+  newVersionId: string | undefined,
+): Promise<CopyObjectResult> {
   const bucket = await bucketOf(ctx, request.bucket);
   requireLockable(bucket, request.lock);
 
@@ -84,6 +127,8 @@ export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest)
     by,
     body,
     sameContentAs: mayKeepBytes(request, info) ? source : undefined,
+    newVersionId,
+    ...(updatesLatest(request) ? { requireBase: (latest) => requireSameSource(request, source.version, latest) } : {}),
     conditions,
     metadata,
     tagging: request.replaceTagging ?? info.tagging,
@@ -103,6 +148,35 @@ export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest)
 
 function isOntoItself({ bucket, key, source }: CopyObjectRequest): boolean {
   return bucket === source.bucket && key === source.key;
+}
+
+/** Returns whether the copy reads the key's latest version in order to replace that version. */
+function updatesLatest(request: CopyObjectRequest): boolean {
+  return isOntoItself(request) && request.source.versionId === undefined;
+}
+
+/**
+ * Throws SourceChanged unless a copy of `latest` would equal the copy of `source`. Concurrent copies that replace the
+ * metadata, as caches send for a popular key, therefore do not make each other retry.
+ *
+ * Race: (1) the copy opens its source; (2) another client overwrites or deletes the key, and gets 200; (3) the copy
+ * commits. Without this check, the old content would return.
+ */
+function requireSameSource(request: CopyObjectRequest, source: StoredVersion, latest: StoredVersion | null): void {
+  if (latest === null || latest.isDeleteMarker) throw new SourceChanged();
+  if (!Bun.deepEquals(takenFrom(request, source), takenFrom(request, latest))) throw new SourceChanged();
+}
+
+/** Returns what identifies a version's content, and the metadata that the copy does not replace. */
+function takenFrom(request: CopyObjectRequest, version: StoredVersion): object {
+  const { metaUsr } = version;
+  return {
+    etag: metaUsr.get("etag"),
+    sizeBytes: actualSize(version),
+    metadata: request.replaceMetadata ?? copiedMetadata({ metadata: metaUsr }),
+    tagging: request.replaceTagging ?? metaUsr.get(TAGGING_KEY),
+    storageClass: request.storageClass ?? metaUsr.get(STORAGE_CLASS_KEY),
+  };
 }
 
 /**

@@ -59,7 +59,7 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
     encryption: request.encryption,
   });
 
-  const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
+  const versionId = mode === "enabled" ? (request.newVersionId ?? ctx.rng.uuid()) : NULL_VERSION;
   request.onAccepted?.({ versionId: mode === "enabled" ? versionId : null, encryption: coding.encryption });
 
   const target = { bucket, versionId, coding };

@@ -232,6 +232,8 @@ export interface PutObjectRequest extends ObjectTarget, NewMetadata, LongWrite {
   readonly conditions: Conditions;
   /** An open version of this key with the same content as `body`. Its stored bytes are reused if possible. */
   readonly sameContentAs?: OpenedObject | undefined;
+  /** The id of the new version, if versioning is enabled. By default it is random. */
+  readonly newVersionId?: string | undefined;
   /**
    * Checks that `current` is the version on which the write is based, and throws otherwise. Null means that there is no
    * current version.

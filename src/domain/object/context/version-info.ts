@@ -12,7 +12,7 @@ export const CRC_KEY = "x-minio-internal-crc";
 export const OWN_CRC_KEY = "x-minio-internal-sherd-crc";
 export const TAGGING_KEY = "X-Amz-Tagging";
 export const REDIRECT_LOCATION_KEY = "X-Amz-Website-Redirect-Location";
-const STORAGE_CLASS_KEY = "x-amz-storage-class";
+export const STORAGE_CLASS_KEY = "x-amz-storage-class";
 export const COMPRESSION_KEY = "X-Minio-Internal-compression";
 export const ENCRYPTION_PREFIX = "x-minio-internal-server-side-encryption-";
 

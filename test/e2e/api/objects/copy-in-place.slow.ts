@@ -109,6 +109,35 @@ async function expectIndependentVersions(): Promise<void> {
   await describeObject(path);
 }
 
+/** In either order of a copy and another change of the key, the other change must be visible afterwards. */
+async function expectNoLostChange(bucket: string, name: string, body: string): Promise<void> {
+  const path = `/race-${bucket}/${name}`;
+  await s3.call("PUT", `/race-${bucket}`);
+  if (bucket === "versioned") await enableVersioning(s3, `race-${bucket}`);
+
+  const raceWith = async (change: () => Promise<unknown>): Promise<Answer> => {
+    await put(path, {}, body);
+    const copies = (): Promise<Answer>[] => [copy(path), copy(path)];
+    const [before, changing, after] = [copies(), change(), copies()];
+
+    await changing;
+    for (const { code } of await Promise.all([...before, ...after])) expect(code).toBeOneOf([undefined, "NoSuchKey"]);
+    return await s3.call("GET", path);
+  };
+
+  const tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>";
+  for (let round = 0; round < 5; round++) {
+    const overwritten = await raceWith(() => put(path, {}, "new content"));
+    expect(overwritten.text.slice(0, 20)).toBe("new content");
+
+    const deleted = await raceWith(() => s3.call("DELETE", path));
+    expect(deleted.status).toBe(404);
+
+    const tagged = await raceWith(() => s3.call("PUT", path, { query: "tagging", body: tags }));
+    expect(tagged.headers.get("x-amz-tagging-count")).toBe("1");
+  }
+}
+
 describe.each([
   ["./d1", ["d1"]],
   ["./d{1...4}", ["d1", "d2", "d3", "d4"]],
@@ -168,6 +197,19 @@ describe.each([
     const copies = (): Promise<Answer>[] => Array.from({ length: 4 }, () => copy("/bucket/raced"));
     await Promise.all([...copies(), put("/bucket/raced", {}, "good"), ...copies()]);
     expect((await s3.call("GET", "/bucket/raced")).text).toBe("good");
+  });
+
+  test.each([
+    ["unversioned", "linked", BODY],
+    ["unversioned", "inline", "small"],
+    ["versioned", "linked", BODY],
+  ])("a copy does not undo a concurrent change: %s, %s", expectNoLostChange);
+
+  test("many concurrent copies of one key all succeed", async () => {
+    await put("/bucket/popular");
+    const touch = (_: unknown, n: number): Promise<Answer> => copy("/bucket/popular", { "x-amz-meta-n": String(n) });
+    const responses = await Promise.all(Array.from({ length: 40 }, touch));
+    expect(responses.filter(({ code }) => code !== undefined)).toEqual([]);
   });
 
   test("concurrent copies and downloads all succeed", async () => {
