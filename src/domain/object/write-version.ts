@@ -99,6 +99,7 @@ export class VersionWrite {
         reads: requested,
         isPlainRemoval:
           isPlainRemoval && !hasVersionChecks(by.permit) && !hooks.rewritesRemovals(this.currentBucket(), key),
+        isVersioned: this.currentBucket().versioning.status !== "",
         signal: by.signal,
         decide: decideLocked,
       }),

@@ -203,6 +203,8 @@ export interface CommitRequest {
    * another request.
    */
   readonly isPlainRemoval?: boolean;
+  /** True: the key may have older versions. If a put replaces an unreadable key, their remains go into quarantine. */
+  readonly isVersioned?: boolean;
   readonly signal: Cancellation;
 }
 

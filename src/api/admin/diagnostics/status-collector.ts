@@ -6,12 +6,13 @@
  */
 
 import { type Build, buildName, versionsText } from "#base/core/build.ts";
+import { counted } from "#base/core/formats/counted.ts";
 import { isStuck } from "#base/core/queue-state.ts";
 import { nullIfUnavailable } from "#base/core/quorum-error.ts";
 import { SharedResult } from "#base/core/shared-result.ts";
 import { sum } from "#base/core/sum.ts";
 import { partsOfQueues, type QueueFacts } from "#base/observe/status/queues.ts";
-import type { StatusFacts, StatusSummary } from "#base/observe/status/status-summary.ts";
+import type { Finding, StatusFacts, StatusSummary } from "#base/observe/status/status-summary.ts";
 import { evaluateStatus, problemKinds } from "#base/observe/status/status-verdict.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { HealthVerdict } from "#features/alerts/alert.ts";
@@ -20,6 +21,7 @@ import { outboxFacts, targetRows } from "#features/replication/status-rows.ts";
 import type { StoreLevel } from "#store/erasure/level/store-level.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { type Spaces, StoreSpace } from "#store/erasure/pools/set-space.ts";
+import { countQuarantine } from "#store/erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { setHealth } from "#store/erasure/set/health.ts";
 import { isOnline, majorityOf } from "#store/erasure/set/quorum.ts";
@@ -96,6 +98,15 @@ export class StatusCollector {
   }
 }
 
+/** A quarantined version may be only the remains of a delete, so the finding does not change the store's state. */
+function quarantineFindings(count: number): Finding[] {
+  if (count === 0) return [];
+
+  const text = `The quarantine holds the remains of ${counted(count, "object version")} that may be lost.`;
+  const action = "sherd quarantine lists the versions. Restore the objects from a backup, and then drop the remains.";
+  return [{ state: "safe", headline: text, text, action }];
+}
+
 function withoutFailure<T extends { readonly failure: string | null }>(stuck: T): T {
   return stuck.failure === null ? stuck : { ...stuck, failure: "see sherd status." };
 }
@@ -103,15 +114,18 @@ function withoutFailure<T extends { readonly failure: string | null }>(stuck: T)
 async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<StatusSummary> {
   const { pools, healReports, moves, replicator, nodes, level } = sources;
   const sets = pools.activeSets;
-  const [heal, { space, sampled }, objectBytes, lost, poolFacts, replication, upgrade] = await Promise.all([
-    unlessNoQuorum(healStatus(pools, healReports)),
-    measureDrives(sources),
-    counter.get(),
-    Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
-    pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
-    unlessNoQuorum(replicator.status.facts(true)),
-    level.isBelowBuild ? level.facts(sources.endpoint) : undefined,
-  ]);
+  const [heal, { space, sampled }, objectBytes, lost, quarantined, poolFacts, replication, upgrade] = await Promise.all(
+    [
+      unlessNoQuorum(healStatus(pools, healReports)),
+      measureDrives(sources),
+      counter.get(),
+      Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
+      Promise.all(sets.map((set) => unlessNoQuorum(countQuarantine(set)))),
+      pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
+      unlessNoQuorum(replicator.status.facts(true)),
+      level.isBelowBuild ? level.facts(sources.endpoint) : undefined,
+    ],
+  );
 
   const reported = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
   const faults = new Map(reported.map((fault) => [fault.driveId, fault]));
@@ -154,7 +168,7 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
     replication: replication === null ? [] : targetRows(replication),
     stuckQueues: partsOfQueues([...ofNodes, ...outboxes]).map(queueRow),
     stuckLoops: loopRows(sampled),
-    findings: findingsOf(sampled),
+    findings: [...findingsOf(sampled), ...quarantineFindings(sum(quarantined, (count) => count ?? 0))],
   };
   return { ...evaluateStatus(facts), ...facts };
 }

@@ -45,7 +45,7 @@ import {
   versionIn,
 } from "../read/locate.ts";
 import { quickRead } from "../read/quick-read.ts";
-import { clearDamage } from "../repair/clear-damage.ts";
+import { clearDamage, quarantineRemains } from "../repair/clear-damage.ts";
 import { partParityFor, type UploadLocation } from "../repair/upload-parts.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
@@ -505,7 +505,9 @@ export class Pools implements Store {
       : decisionOf(request, located);
     if (change === null) return null;
 
-    const at = { key: path, located, above: located === null ? 0n : highestOf(located), background: this.background };
+    const above = located === null ? 0n : highestOf(located);
+    const preserveDamaged = request.isVersioned === true ? quarantineRemains : undefined;
+    const at = { key: path, located, above, background: this.background, preserveDamaged };
     if (change.kind === "put" || change.kind === "delete-marker") {
       const sets = this.setsOf(path);
       let set = sets[0] as ErasureSet;

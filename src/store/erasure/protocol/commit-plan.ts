@@ -1,5 +1,6 @@
 /** CommitPlan: what a writer hands to `commitChange`. It says what to change, on which condition, and whom to tell. */
 import type { Change, ObjectPath, Stamp } from "#store/storage/drive/drive.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
 import type { Quorums } from "../set/quorum.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
@@ -32,6 +33,8 @@ export interface CommitPlan {
    * failed, and may accept the next attempt. Return true to plan the change again without these drives.
    */
   readonly giveUpOn?: (positions: readonly number[], mayPass: boolean) => boolean;
+  /** Called before drives are told to replace an unreadable xl.meta. Resolves to false if they must keep the file. */
+  readonly preserveDamaged?: ((set: ErasureSet, key: ObjectPath) => Promise<boolean>) | undefined;
   /** Called if the change was committed under a fence, with the drives that missed COMMIT and when it was sent. */
   readonly missedBy?: ((positions: readonly number[], sentMs: number) => void) | undefined;
   /**

@@ -54,7 +54,9 @@ export async function sendCommit(
 
   const round = broadcast(set, proposal, known);
   const first = await round.over;
-  const replacedDamaged = damagedNeeded(plan, first);
+  const damaged = damagedNeeded(plan, first);
+  const mustKeepDamaged = damaged.size > 0 && (await plan.preserveDamaged?.(set, plan.key)) === false;
+  const replacedDamaged = mustKeepDamaged ? NO_POSITIONS : damaged;
   const responses = replacedDamaged.size === 0 ? first : await sendOverDamage(set, proposal, replacedDamaged, first);
 
   const votes = votesOf(plan, responses);

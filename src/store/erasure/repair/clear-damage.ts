@@ -11,6 +11,7 @@ import type { Locks } from "#base/core/locks.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import {
   type Drive,
+  DriveError,
   type DriveOutcome,
   isInDoubt,
   type KeyState,
@@ -96,6 +97,21 @@ async function removeRemnants(
 }
 
 /**
+ * Copies the remains of an unreadable key into quarantine, so that a put can replace the key's xl.meta without
+ * destroying the older versions. Returns false if a drive has failed. Does nothing if the other drives can heal the key.
+ */
+export async function quarantineRemains(set: ErasureSet, key: ObjectPath): Promise<boolean> {
+  try {
+    const { remnants } = await damageOf(set, key);
+    for (const remnant of remnants) await quarantineOn(set, key, remnant, await dataDirsOn(remnant.drive, key));
+    return true;
+  } catch (error) {
+    if (error instanceof DriveError || error instanceof QuorumError) return false;
+    throw error;
+  }
+}
+
+/**
  * True if the key has remains, but no pool can read any of them. Always false for sherd's own documents: a corrupt one
  * may hold a restriction and must not pass for deleted. Throws QuorumError if too few drives respond.
  */
@@ -130,33 +146,41 @@ async function damageOf(set: ErasureSet, key: ObjectPath): Promise<Damage> {
   return { drives: damaged, remnants: damaged > 0 && mayHold < copiesMin(set, key) ? remnants : [] };
 }
 
-async function removeFrom(
-  set: ErasureSet,
-  key: ObjectPath,
-  { drive, state }: Remnant,
-  quarantines: boolean,
-): Promise<void> {
+/** Returns the names of the key's data directories on a drive. */
+async function dataDirsOn(drive: Drive, key: ObjectPath): Promise<string[]> {
   const dataDirs: string[] = [];
   for await (const page of pagesOnDrive(drive, key)) {
     if (!page.ok) throw page.error;
     dataDirs.push(...page.value.names.filter(isUuidText));
   }
+  return dataDirs;
+}
 
-  if (quarantines) {
-    for (const dataDir of dataDirs.length === 0 ? [""] : dataDirs) {
-      const modTimeNs = state.stamp;
-      const quarantined = await drive.maintenance.quarantine({
-        ...key,
-        id: quarantineId(key, { versionId: `${DAMAGED} ${dataDir}`, modTimeNs }),
-        versionId: DAMAGED,
-        modTimeNs,
-        movedNs: set.resources.clock.nowNs(),
-        dataDir,
-        meta: state.meta ?? new Uint8Array(0),
-      });
-      if (!quarantined.ok) throw quarantined.error;
-    }
+async function quarantineOn(
+  set: ErasureSet,
+  key: ObjectPath,
+  { drive, state }: Remnant,
+  dataDirs: readonly string[],
+): Promise<void> {
+  for (const dataDir of dataDirs.length === 0 ? [""] : dataDirs) {
+    const modTimeNs = state.stamp;
+    const quarantined = await drive.maintenance.quarantine({
+      ...key,
+      id: quarantineId(key, { versionId: `${DAMAGED} ${dataDir}`, modTimeNs }),
+      versionId: DAMAGED,
+      modTimeNs,
+      movedNs: set.resources.clock.nowNs(),
+      dataDir,
+      meta: state.meta ?? new Uint8Array(0),
+    });
+    if (!quarantined.ok) throw quarantined.error;
   }
+}
+
+async function removeFrom(set: ErasureSet, key: ObjectPath, remnant: Remnant, quarantines: boolean): Promise<void> {
+  const { drive, state } = remnant;
+  const dataDirs = await dataDirsOn(drive, key);
+  if (quarantines) await quarantineOn(set, key, remnant, dataDirs);
 
   await replaceOn(set, drive, key, { prior: state.stamp, meta: XlMeta.empty(), op: "", dataDirs: [] });
   const left = await drive.read(key);

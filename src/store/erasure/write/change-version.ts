@@ -39,6 +39,7 @@ export interface LockedKey {
   /** The highest stamp that any pool has of the key. */
   readonly above: Stamp;
   readonly background: BackgroundWork;
+  readonly preserveDamaged?: CommitPlan["preserveDamaged"];
 }
 
 export type Put = Extract<VersionChange, { kind: "put" }>;
@@ -66,7 +67,8 @@ export class Underreplicated extends QuorumError {
  * Commits a new version in the set on which its data are staged, with spare shards (ADR 0057). Throws WriteConflict if
  * it is to be tried again on other drives, and Underreplicated.
  */
-export async function putVersion({ key, located, above, background }: LockedKey, change: Put): Promise<Committed> {
+export async function putVersion(at: LockedKey, change: Put): Promise<Committed> {
+  const { key, located, above, background } = at;
   const staged = change.staged as StagedShards;
   const { set } = staged;
   const reading = readingOf(located, set);
@@ -83,6 +85,7 @@ export async function putVersion({ key, located, above, background }: LockedKey,
     reading,
     above: aboveTime(above, change),
     elsewhere: otherPools(located, set),
+    preserveDamaged: at.preserveDamaged,
     takenByAll: staged.shards.recycle,
     giveUpOn: (positions, mayPass) => staged.exclude(mayPass ? staged.noteRefusals(positions) : positions),
     missedBy: (positions, atMs) => {

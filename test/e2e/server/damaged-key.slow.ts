@@ -1,0 +1,80 @@
+/** An upload to a key whose xl.meta is damaged succeeds, and destroys no older version. ADR 0018. */
+import { expect, test } from "bun:test";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { STATUS_SUMMARY } from "#base/observe/status/status-summary.ts";
+import { enableVersioning, type S3Server, startServer } from "../../support/server.ts";
+import { shardFilesIn } from "../../support/shard-files.ts";
+import { sha256 } from "../../support/signer.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const OLD = "old content ".repeat(30_000);
+const MARK = "MARKMARK";
+const BUCKETS = ["plain", "versioned", "suspended", "locked"];
+
+/** Writes the key `key` into each bucket, and returns the id of its version in the bucket `versioned`. */
+async function writeKeys(s3: S3Server): Promise<string> {
+  for (const bucket of BUCKETS) {
+    await s3.call("PUT", `/${bucket}`, { headers: { "x-amz-bucket-object-lock-enabled": `${bucket === "locked"}` } });
+  }
+  await enableVersioning(s3, "versioned");
+  await enableVersioning(s3, "suspended");
+
+  for (const bucket of BUCKETS)
+    await s3.call("PUT", `/${bucket}/key`, { body: OLD, headers: { "x-amz-meta-a": MARK } });
+  await enableVersioning(s3, "suspended", "Suspended");
+  return (await s3.call("HEAD", "/versioned/key")).headers.get("x-amz-version-id") ?? "";
+}
+
+async function damageAndOverwrite(s3: S3Server, drives: readonly string[]): Promise<void> {
+  await s3.halt(); // applies the commit log
+  await s3.restart();
+
+  for (const bucket of BUCKETS) {
+    for (const drive of drives) {
+      const path = join(s3.root, drive, bucket, "key/xl.meta");
+      writeFileSync(path, readFileSync(path, "latin1").replace(MARK, "MARKMARJ"), "latin1");
+    }
+
+    expect((await s3.call("PUT", `/${bucket}/key`, { body: "new" })).status).toBe(200);
+    expect((await s3.call("GET", `/${bucket}/key`)).text).toBe("new");
+  }
+}
+
+async function problemsOf(s3: S3Server): Promise<string> {
+  const headers = { "x-amz-content-sha256": sha256("") };
+  const { text } = await s3.call("GET", "/minio/admin/v3/sherd/summary", { headers });
+  return JSON.stringify(STATUS_SUMMARY.parse(JSON.parse(text)).problems);
+}
+
+test.each([
+  ["./d1", ["d1"]],
+  ["./d{1...4}", ["d1", "d2", "d3"]],
+  ["./d{1...4}", ["d1", "d2", "d3", "d4"]],
+])("on %s with damage on %p, older versions go into quarantine and are reported", async (endpoints, drives) => {
+  const s3 = await startServer({}, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), endpoints);
+  await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
+  await writeKeys(s3);
+  const shard = readFileSync(shardFilesIn(join(s3.root, "d1/locked/key"))[0] ?? "");
+
+  await damageAndOverwrite(s3, drives);
+  await s3.restart();
+
+  // The unversioned object was overwritten as the client asked, so only three buckets have remains.
+  const quarantine = join(s3.root, "d1/.minio.sys/sherd/quarantine");
+  const kept = [...new Bun.Glob("*/data/part.1").scanSync({ cwd: quarantine, absolute: true })];
+  expect(kept).toHaveLength(3);
+  expect(kept.some((path) => readFileSync(path).equals(shard))).toBe(true);
+  expect(await problemsOf(s3)).toContain("The quarantine holds the remains of 3 object versions");
+});
+
+test("older versions that the other drives still have are healed instead", async () => {
+  const s3 = await startServer({}, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), "./d{1...4}");
+  await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
+  const query = `versionId=${await writeKeys(s3)}`;
+
+  await damageAndOverwrite(s3, ["d1", "d2"]);
+  await waitFor("the old version", async () => (await s3.call("GET", "/versioned/key", { query })).text === OLD);
+  expect(await problemsOf(s3)).not.toContain("quarantine");
+});
