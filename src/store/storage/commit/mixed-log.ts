@@ -3,10 +3,11 @@
  * records and reusing sequences (ADR 0035). Read-only.
  *
  * A record is kept if the directory tree lacks its change, with one exception: if its writer had checkpointed it and
- * the directory tree has no such key, the key was deleted later.
+ * the directory tree has no such key, the key was deleted later. All later records of a kept record's key are kept too,
+ * or the repair would undo their changes.
  */
 import { type Disk, step } from "#base/sys/disk.ts";
-import type { Stamp } from "../drive/drive.ts";
+import { nameOf, type Stamp } from "../drive/drive.ts";
 import { META_FILE } from "../drive/paths.ts";
 import type { CheckpointNote } from "../log/checkpoint-note.ts";
 import { readEndMark } from "../log/end-mark.ts";
@@ -174,13 +175,17 @@ export class MixedLog {
   async salvage(): Promise<Salvage> {
     const [note] = this.slots as [CheckpointNote];
     const records: Found[] = [];
-    for (const found of this.found) {
+    const keptKeys = new Set<string>();
+    for (const found of this.found.toSorted(byStamp)) {
       const { record, sequence } = found;
-      const isKept = record.type === "commit" ? await this.isMissing(found, record) : sequence > note.sequence;
-      if (isKept && record.type !== "settle") records.push(found);
+      if (record.type !== "commit") {
+        if (record.type !== "settle" && sequence > note.sequence) records.push(found);
+      } else if (keptKeys.has(nameOf(record.key)) || (await this.isMissing(found, record))) {
+        keptKeys.add(nameOf(record.key));
+        records.push(found);
+      }
     }
 
-    records.sort(byStamp);
     const highest = Math.max(...this.slots.map((slot) => slot.sequence), ...this.found.map((r) => r.sequence));
     const { holes: lost, unreadableBytes, unknown } = this;
     return { records, lost, highest, kept: records.length, unreadableBytes, salt: note.salt, isMixed: true, unknown };

@@ -4,7 +4,18 @@ import { step } from "#base/sys/disk.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { type RepairReport, repairLog } from "#store/storage/repair/repair-log.ts";
 import { repairText } from "#store/storage/repair/repair-text.ts";
-import { erase, must, openDrive, ROOT, SMALL_LOG, simulatedDisk, tagAt, write } from "../../../sim/one-drive.ts";
+import { contentOf } from "../../../sim/file-faults.ts";
+import {
+  erase,
+  LOG_FOLDER,
+  must,
+  openDrive,
+  ROOT,
+  SMALL_LOG,
+  simulatedDisk,
+  tagAt,
+  write,
+} from "../../../sim/one-drive.ts";
 import type { SimulatedDisk } from "../../../sim/simulated-disk.ts";
 import { SimulatedClock, seededRng } from "../../../support/seeded.ts";
 
@@ -141,4 +152,36 @@ test("a repair killed before any step and run again has the same result", async 
       tag: "b8",
     });
   }
+});
+
+test("a repair after a stale checkpoint file undoes no sequence of puts and deletes", async () => {
+  const histories = Array.from({ length: 16 }, (_, n) => n.toString(2).padStart(4, "0"));
+  const checkpoint = `${LOG_FOLDER}/checkpoint`;
+  const disk = simulatedDisk();
+  await disk.run([step.mkdirPath(`${ROOT}/.minio.sys`, ROOT)]);
+  await disk.run([step.writeFile(`${ROOT}/.minio.sys/format.json`, new TextEncoder().encode("{}"))]);
+
+  const before = await openDrive(disk);
+  must(await before.makeBucket("bucket"));
+  await write(before, "before", START_NS, "before");
+  await before.close();
+  const stale = await contentOf(disk, checkpoint);
+
+  // Each key is named after its history, in which "1" is a put and "0" is a delete.
+  const drive = await openDrive(disk);
+  let time = 0;
+  for (const key of histories) {
+    for (const [i, change] of [...key].entries()) {
+      if (change === "1") await write(drive, key, stampOf(SECOND, ++time), `put ${i}`);
+      else if (key[i - 1] === "1") await erase(drive, key, stampOf(SECOND, ++time));
+    }
+  }
+  await drive.close();
+
+  await disk.run([step.writeFile(checkpoint, stale)]);
+  expect((await repair(disk)).damage).not.toBeNull();
+
+  const again = await openDrive(disk, { warn: () => undefined });
+  for (const key of histories)
+    expect([key, await tagAt(again, key)]).toEqual([key, key.endsWith("1") ? "put 3" : null]);
 });
