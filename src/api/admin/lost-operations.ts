@@ -5,7 +5,7 @@ import { formatRfc3339 } from "#base/core/formats/go-time.ts";
 import { mapLimit } from "#base/core/map-limit.ts";
 import type { LostVersion } from "#base/responses/servers.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { setHealth } from "#store/erasure/set/health.ts";
+import { rebuildingIn, setHealth } from "#store/erasure/set/health.ts";
 import { readRecord, recordNames, versionOf } from "#store/heal/lost-records.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
@@ -27,7 +27,7 @@ export async function listLostVersions(call: AdminCall): Promise<AdminReply<"GET
   const rest = names.filter((name) => name > after);
   const page = rest.slice(0, PAGE_RECORDS);
   const nextSet = number + 1 < activeSets.length ? `${number + 1}/` : "";
-  const isReadable = setHealth(set).readable;
+  const isReadable = setHealth(set, { isHealing: rebuildingIn([set]) }).readable;
   const rows = await mapLimit(page, READS_AT_ONCE, (name) => describe(call, set, name));
 
   return jsonReply({
