@@ -5,6 +5,7 @@
 
 import { afterAll, expect, test } from "bun:test";
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -62,6 +63,7 @@ test("the log names the command that repairs a damaged drive, which is then rebu
   const logged = await server.until((line) => String(line["message"]).includes("sherd drive repair"));
   expect(String(logged?.["message"])).toContain("./d3: the commit log is damaged");
   expect((await server.client.put("/repair/meanwhile", "x")).status).toBe(200); // three of four drives accept it
+  expect(JSON.parse((await admin(server.client, "GET", "lost-versions")).text)).toMatchObject({ readable: true });
   expect(JSON.parse((await admin(server.client, "GET", "sherd/summary")).text)).toMatchObject({
     headline: "All data is readable. 1 drive is waiting for a commit log repair.",
     sets: [{ rebuilding: 0, writeTolerance: 0 }],
@@ -146,6 +148,7 @@ test("a single drive with a hole in its log serves no stale object before the re
   const reads = [client.get("/repair/k0"), client.get("/repair/k30"), client.get("/repair", "list-type=2")];
   expect((await Promise.all(reads)).map(({ status }) => status)).toEqual([503, 503, 503]);
   expect((await client.get("/minio/health/cluster")).status).toBe(503);
+  expect(JSON.parse((await admin(client, "GET", "lost-versions")).text)).toMatchObject({ readable: false });
   expect(JSON.parse((await admin(client, "GET", "sherd/summary")).text)).toMatchObject({
     headline: "Reads fail on pool 1, set 1: a commit log is damaged. Run sherd drive repair.",
     problems: expect.arrayContaining([
@@ -156,6 +159,30 @@ test("a single drive with a hole in its log serves no stale object before the re
   expect((await sherd("drive", "repair", "./hole")).code).toBe(0);
   await waitFor("the drive to serve", async () => (await client.get("/repair/k30")).status === 200);
   await waitFor("the report of the loss", async () => (await stateOf(server)) === "data-lost");
+});
+
+test("a single drive whose log and index are from an earlier run lists what the drive has", async () => {
+  const options = { cwd, endpoints: ["./earlier"] };
+  const folder = join(cwd, "earlier/.minio.sys/sherd");
+  await using first = await ServerProcess.start(options);
+  await first.client.put("/repair", "");
+  await first.stop();
+
+  await using second = await ServerProcess.start(options);
+  await second.client.put("/repair/old", "x");
+  await second.kill();
+  cpSync(folder, join(cwd, "earlier-copy"), { recursive: true });
+
+  await using third = await ServerProcess.start(options);
+  await third.client.put("/repair/new", "x");
+  await admin(third.client, "POST", "sherd/flush");
+  await third.kill();
+  rmSync(folder, { recursive: true });
+  cpSync(join(cwd, "earlier-copy"), folder, { recursive: true });
+
+  await using last = await ServerProcess.start(options);
+  const listing = await last.client.get("/repair", "list-type=2");
+  expect(listing.text.match(/(?<=<Key>)\w+/g)).toEqual(["new", "old"]);
 });
 
 if (IS_LONG)
