@@ -109,11 +109,11 @@ export class Copier {
 
   /** Copies an object or a version without printing a result. Throws like `copy`. */
   copyObject(from: RemotePath, to: RemotePath, size: number): Promise<void> {
-    const isForServer = from.server.name === to.server.name && !this.changesHeaders && size <= SERVER_COPY_BYTES_MAX;
+    const isForServer = from.server.name === to.server.name && size <= SERVER_COPY_BYTES_MAX;
     return isForServer ? this.copyOnServer(from, to, size) : this.copyThroughClient(from, to);
   }
 
-  /** Copies an object with CopyObject. The server copies the metadata and the tags by itself. */
+  /** Copies an object with CopyObject. The server copies the metadata and the tags, unless flags change them. */
   private async copyOnServer(from: RemotePath, to: RemotePath, size: number): Promise<void> {
     // The listing has chosen the version already.
     const source = await headOf({ ...from, atMs: undefined });
@@ -123,6 +123,7 @@ export class Copier {
     const headers = {
       "x-amz-copy-source": `/${encodeS3(`${from.bucket}/${from.key}`, true)}${version}`,
       ...(await this.keptEncryption(from, to, source.headers)),
+      ...this.changedHeaders(source.headers),
     };
 
     const { bucket, key } = to;
@@ -130,9 +131,21 @@ export class Copier {
     this.advance(size);
   }
 
+  /** Returns the headers with which CopyObject applies the flags. CopyObject replaces all metadata or none. */
+  private changedHeaders(source: ReadonlyMap<string, string>): Headers {
+    if (!this.changesHeaders) return {};
+
+    return {
+      "x-amz-metadata-directive": "REPLACE",
+      ...("x-amz-tagging" in this.headers ? { "x-amz-tagging-directive": "REPLACE" } : {}),
+      ...storedHeadersOf(source),
+      ...this.headers,
+    };
+  }
+
   private async copyThroughClient(from: RemotePath, to: RemotePath): Promise<void> {
     using object = await openObject(from);
-    const stored = Object.fromEntries([...object.headers].filter(([name]) => STORED_HEADER.test(name)));
+    const stored = storedHeadersOf(object.headers);
     const encryption = await this.keptEncryption(from, to, object.headers);
 
     const keepsTags = this.carriesTags || isSameServer(from, to);
@@ -191,6 +204,10 @@ export class Copier {
   private rate(): number {
     return (this.doneBytes * 1000) / this.elapsedMs();
   }
+}
+
+function storedHeadersOf(headers: ReadonlyMap<string, string>): Headers {
+  return Object.fromEntries([...headers].filter(([name]) => STORED_HEADER.test(name)));
 }
 
 /** Whether `version` is the current version of `object`, so that restoring the version would only store it twice. */

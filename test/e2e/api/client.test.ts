@@ -589,6 +589,31 @@ describe.each(["AES256", "aws:kms"])("an object with tags and the encryption %s"
   });
 });
 
+test("cp --attr changes the metadata of an object without transferring the object", async () => {
+  await ok("mb s/retyped");
+  await ok("pipe --tags a=b --attr Colour=red;Cache-Control=no-store s/retyped/key", "content");
+
+  const methods: string[] = [];
+  respond = (request, url) => {
+    if (url.pathname !== "/bucket/key") return new Response("<ListBucketResult></ListBucketResult>");
+
+    methods.push(request.headers.has("x-amz-copy-source") ? "COPY" : request.method);
+    const headers = { "last-modified": new Date(0).toUTCString(), etag: '"etag"' };
+    return new Response("<CopyObjectResult></CopyObjectResult>", { headers });
+  };
+  await ok("cp --attr Content-Type=video/mp4 fake/bucket/key fake/bucket/key");
+  expect(methods.filter((method) => method !== "HEAD")).toEqual(["COPY"]);
+
+  await ok("cp --attr Content-Type=video/mp4 s/retyped/key s/retyped/key");
+  await ok("cp --tags a=c&d=e s/retyped/key s/retyped/key");
+  expect(JSON.parse(await ok("stat --json s/retyped/key")).metadata).toMatchObject({
+    "Content-Type": "video/mp4",
+    "Cache-Control": "no-store",
+    "X-Amz-Meta-Colour": "red",
+    "X-Amz-Tagging-Count": "2",
+  });
+});
+
 describe("mv", () => {
   const KEYS_BEFORE = ["a/a/x", "a/x", "b/x"];
   let buckets = 0;
