@@ -9,6 +9,7 @@ import { COMMANDS, EXIT_CODES } from "#app/cli/commands.ts";
 import { OPTION_GROUPS, type OptionGroup } from "#app/config/option-groups.ts";
 import type { OptionRow } from "#app/config/option-row.ts";
 import { namesOf, OPTIONS } from "#app/config/options.ts";
+import { supervisorFamilies } from "#base/observe/metrics/metric-totals.ts";
 import { operationNamed } from "#base/observe/served-operation.ts";
 import { KNOWN_DIFFERENCES } from "../../compat/differential/known-differences.ts";
 import { setUp } from "../base/observe/metric-samples.ts";
@@ -158,6 +159,16 @@ async function metricsPage(): Promise<string> {
     "that begin with `sherd_` exist only in sherd.",
     "",
     ...sections,
+    "## Several processes",
+    "",
+    "A node with [several processes](../deploy/sizing.md#cores) also reports these metrics.",
+    "",
+    "| name | type | description |",
+    "|---|---|---|",
+    ...supervisorFamilies({ processes: 0, serving: 0, restarts: 0, residentBytes: 0 })
+      .filter(({ name }) => !shown.has(name))
+      .map(({ name, type, help }) => `| \`${name}\` | ${type} | ${cell(help)} |`),
+    "",
   ].join("\n");
 }
 
