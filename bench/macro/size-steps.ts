@@ -1,6 +1,7 @@
 /** The steps of size.ts that handle every object of the bucket: filling, listing and emptying. */
 import { createHash } from "node:crypto";
-import { statfsSync } from "node:fs";
+import { mkdirSync, readFileSync, statfsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { messageOf } from "#base/core/message-of.ts";
 import type { Deployment } from "../minio/deployment.ts";
 import { progress } from "../minio/programs.ts";
@@ -8,6 +9,8 @@ import { inParallel } from "../minio/workloads.ts";
 import { type Call, Payload } from "./load.ts";
 
 export const BUCKET = "/size";
+/** The first object that is written. Its key sorts after all other keys, so the object is also deleted last. */
+export const LAST_PATH = `${BUCKET}/z`;
 const BODY = Payload.random(100);
 const CLIENTS = 64;
 const PUT_ATTEMPTS = 5;
@@ -15,6 +18,17 @@ const RETRY_MS = 1_000;
 /** Leaves room for the objects in sherd's commit log, for the index of a takeover, and for other programs. */
 const RESERVE = { bytes: 6e9, inodes: 1_000_000 };
 const SPACE_CHECK_OBJECTS = 1_000;
+const PROGRESS_COPIES = 250_000;
+
+/** What the bucket holds. */
+export interface Contents {
+  /** The number of prefixes that the objects are spread over. */
+  readonly folders: number;
+  /** The number of names that have been used. */
+  named: number;
+  /** The number of objects in the bucket. */
+  stored: number;
+}
 
 /** The state of a step in progress. */
 export interface Step {
@@ -34,10 +48,11 @@ export function goesOn(step: Step): boolean {
   return step.stoppedBy === "";
 }
 
-/** The path of the n-th object. Names are hashed, so that consecutive objects are far apart in any index. */
-export function pathOf(n: number, folders: number): string {
+/** Returns the path for a new object. Names are hashed, so that consecutive objects are far apart in any index. */
+function nextPath(contents: Contents): string {
+  const n = contents.named++;
   const hash = Bun.hash.xxHash32(String(n));
-  return `${BUCKET}/${(hash % folders).toString(16)}/${hash.toString(16)}-${n}`;
+  return `${BUCKET}/${(hash % contents.folders).toString(16)}/${hash.toString(16)}-${n}`;
 }
 
 function hasRoom(folder: string): boolean {
@@ -46,15 +61,45 @@ function hasRoom(folder: string): boolean {
   return bavail * bsize > RESERVE.bytes && (files === 0 || ffree > RESERVE.inodes);
 }
 
+/** Starts the server, and creates the bucket with the object LAST_PATH. */
+export async function createBucket(on: Deployment, folders: number): Promise<Contents> {
+  await on.start();
+  await on.send({ method: "PUT", path: BUCKET });
+  await on.send({ method: "PUT", path: LAST_PATH, body: BODY });
+  return { folders, named: 0, stored: 1 };
+}
+
+/**
+ * Adds `count` objects to the drive of a stopped server, unless space runs out. Each object is a copy of the xl.meta
+ * file of LAST_PATH. That works because the file contains the data of a small object, but not the key.
+ */
+export async function addCopies(drive: string, contents: Contents, count: number): Promise<void> {
+  const file = readFileSync(join(drive, LAST_PATH, "xl.meta"));
+
+  for (let n = 0; n < count; n++) {
+    if (n % SPACE_CHECK_OBJECTS === 0 && !hasRoom(drive)) break;
+    if (n % PROGRESS_COPIES === 0) progress(`  copying: ${n} objects so far`);
+
+    const folder = join(drive, nextPath(contents));
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, "xl.meta"), file);
+    contents.stored++;
+  }
+
+  // Otherwise the first server would wait for these writes.
+  await Bun.$`sync -f ${drive}`;
+}
+
 /** Writes `count` objects, unless time or space runs out. */
-export async function fill(step: Step, count: number, nextPath: () => string): Promise<void> {
+export async function fill(step: Step, contents: Contents, count: number): Promise<void> {
   const put = async (n: number): Promise<void> => {
     if (n % SPACE_CHECK_OBJECTS === 0 && !hasRoom(step.on.folder)) step.stoppedBy = "disk nearly full";
 
     const startMs = performance.now();
-    await sendWithRetries(step, { method: "PUT", path: nextPath(), body: BODY });
+    await sendWithRetries(step, { method: "PUT", path: nextPath(contents), body: BODY });
     step.latenciesMs.push(performance.now() - startMs);
     step.objects++;
+    contents.stored++;
   };
   await inParallel(CLIENTS, count, put, () => goesOn(step));
 }
@@ -99,14 +144,19 @@ export async function listFirstPage(step: Step): Promise<void> {
   step.objects = first.done === true ? 0 : first.value.length;
 }
 
-/** Lists the bucket. Throws if a complete listing does not have `expected` objects. */
-export async function listAll(step: Step, expected: number): Promise<void> {
+/** Lists the bucket. Throws if a complete listing does not have all objects. */
+export async function listAll(step: Step, contents: Contents): Promise<void> {
   for await (const keys of pagesOf(step)) step.objects += keys.length;
-  requireCount(step, expected);
+  requireCount(step, contents.stored);
 }
 
-/** Deletes each page of a listing with one DeleteObjects request. Throws if any object is refused or missed. */
-export async function empty(step: Step, expected: number): Promise<void> {
+/**
+ * Deletes each page of a listing with one DeleteObjects request, and stops early after about `countMax` objects.
+ * Throws if any object is refused or missed.
+ */
+export async function empty(step: Step, contents: Contents, countMax = Number.POSITIVE_INFINITY): Promise<void> {
+  const expected = contents.stored;
+
   for await (const keys of pagesOf(step)) {
     if (keys.length === 0) continue;
 
@@ -115,7 +165,10 @@ export async function empty(step: Step, expected: number): Promise<void> {
     const signedHeaders = { "content-md5": createHash("md5").update(body.bytes).digest("base64") };
     const response = await timed(step, { method: "POST", path: BUCKET, query: "delete=", body, signedHeaders });
     if (response.includes("<Error>")) throw new Error(`DeleteObjects: ${response.slice(0, 400)}`);
+
     step.objects += keys.length;
+    contents.stored -= keys.length;
+    if (step.objects >= countMax) step.stoppedBy ||= "in part";
   }
   requireCount(step, expected);
 }

@@ -1,6 +1,9 @@
 /**
  * A large store on one drive, on sherd and on MinIO in turn. It writes millions of small objects, and then measures a
  * restart after kill -9, listings, sherd's takeover of MinIO's drive, and emptying the bucket.
+ *
+ * Uploading five million objects to both servers takes hours. With `--copies`, the benchmark instead copies the file of
+ * an object that MinIO has written, and both servers use the resulting drive in turn.
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -11,22 +14,36 @@ import { p99Of } from "../minio/measure.ts";
 import { describeMachine, findProgram, progress, versionOf, withCleanUp } from "../minio/programs.ts";
 import { markdownTable, rounded, writeSection } from "../minio/report.ts";
 import { ResultsFile } from "../minio/results-file.ts";
-import { BUCKET, empty, fill, goesOn, listAll, listFirstPage, pathOf, type Step } from "./size-steps.ts";
+import {
+  addCopies,
+  BUCKET,
+  type Contents,
+  createBucket,
+  empty,
+  fill,
+  goesOn,
+  LAST_PATH,
+  listAll,
+  listFirstPage,
+  type Step,
+} from "./size-steps.ts";
 
 const USAGE = `bun bench/macro/size.ts [options]     needs minio on the PATH, or MINIO=FILE
   --record          save each finished step in bench/results/size.jsonl, and update the tables in bench/README.md
   --render          only update the tables from that file
-  --server NAME     only sherd, or only minio, which includes sherd's takeover
+  --server NAME     only sherd, or only minio, which includes sherd's takeover; not with --copies
   --objects N       each takes two inodes and 8.5 kB; filling stops before the disk is full (5000000)
+  --copies N        begin with N objects that are copied on MinIO's drive; sherd then takes that drive over (0)
   --folders N       the number of prefixes that the objects are spread over (4096)
   --fill-minutes N  stop filling after this time, and go on with the objects so far (600)
   --step-minutes N  stop each later step after this time, and report how far it came (120)
+  --empty-minutes N the same for emptying the bucket (120)
   --keep            do not remove the drive, which can take long
   --where DIR       the folder for the drive (/var/tmp)
   --sherd FILE      the executable (dist/sherd)`;
 const ONE_DRIVE = { name: "one drive", nodes: 1, drives: 1, hasTls: false };
 /** The filling is reported in parts. A part ends after this share of the objects or of the time. */
-const FILL_SHARE = 1 / 10;
+const FILL_SHARE = 1 / 5;
 const POLL_MS = 500;
 const PROGRESS_POLLS = 30;
 
@@ -44,7 +61,8 @@ interface StepResult {
 }
 
 interface Run {
-  readonly server: string;
+  /** The heading of the run's table. A recorded run replaces the earlier run with the same title. */
+  readonly title: string;
   readonly conditions: string;
   readonly steps: StepResult[];
 }
@@ -56,9 +74,11 @@ const { values } = parseArgs({
     render: { type: "boolean", default: false },
     server: { type: "string" },
     objects: { type: "string", default: "5000000" },
+    copies: { type: "string", default: "0" },
     folders: { type: "string", default: "4096" },
     "fill-minutes": { type: "string", default: "600" },
     "step-minutes": { type: "string", default: "120" },
+    "empty-minutes": { type: "string", default: "120" },
     keep: { type: "boolean", default: false },
     where: { type: "string", default: "/var/tmp" },
     sherd: { type: "string", default: join(import.meta.dir, "../../dist/sherd") },
@@ -66,10 +86,14 @@ const { values } = parseArgs({
 });
 const servers = ["sherd", "MinIO"].filter((name) => name.toLowerCase() === (values.server ?? name).toLowerCase());
 const wanted = Number(values.objects);
+const copies = Number(values.copies);
 const folders = Number(values.folders);
 const fillMs = Number(values["fill-minutes"]) * 60_000;
 const stepMs = Number(values["step-minutes"]) * 60_000;
-if (values.help || servers.length === 0 || ![wanted, folders, fillMs, stepMs].every((value) => value > 0)) {
+const emptyMs = Number(values["empty-minutes"]) * 60_000;
+const areNumbersValid = copies >= 0 && [wanted, folders, fillMs, stepMs, emptyMs].every((value) => value > 0);
+const areServersValid = copies > 0 ? values.server === undefined : servers.length > 0;
+if (values.help || !areNumbersValid || !areServersValid) {
   console.error(USAGE);
   process.exit(values.help ? 0 : 2);
 }
@@ -90,8 +114,8 @@ function cellsOf(step: StepResult): string[] {
   ];
 }
 
-function reportOf({ server, conditions, steps }: Run): string {
-  return `${markdownTable([server, ...COLUMNS], steps.map(cellsOf))}\n\n${conditions}\n`;
+function reportOf({ title, conditions, steps }: Run): string {
+  return `${markdownTable([title, ...COLUMNS], steps.map(cellsOf))}\n\n${conditions}\n`;
 }
 
 function render(): void {
@@ -100,10 +124,10 @@ function render(): void {
 
 function addStep(run: Run, step: StepResult): void {
   run.steps.push(step);
-  progress(`${run.server} | ${cellsOf(step).join(" | ")}`);
+  progress(`${run.title} | ${cellsOf(step).join(" | ")}`);
   if (!values.record) return;
 
-  file.save(run, ({ server }) => server === run.server);
+  file.save(run, ({ title }) => title === run.title);
   render();
 }
 
@@ -138,35 +162,30 @@ async function measure(on: Deployment, name: string, limitMs: number, work: Work
 }
 
 /** Measures and reports a step. Returns true if the step is complete. */
-async function runStep(run: Run, on: Deployment, name: string, work: Work): Promise<boolean> {
-  const result = await measure(on, name, stepMs, work);
+async function runStep(run: Run, on: Deployment, name: string, work: Work, limitMs = stepMs): Promise<boolean> {
+  const result = await measure(on, name, limitMs, work);
   addStep(run, result);
   return result.stoppedBy === "";
 }
 
-/** Returns the number of objects that were written. */
-async function fillInParts(run: Run, on: Deployment): Promise<number> {
+async function fillInParts(run: Run, on: Deployment, contents: Contents): Promise<void> {
   const endMs = performance.now() + fillMs;
-  let begun = 0;
-  let stored = 0;
-  const nextPath = (): string => pathOf(begun++, folders);
+  const goal = contents.stored + wanted;
 
-  while (stored < wanted && performance.now() < endMs) {
-    const count = Math.min(Math.ceil(wanted * FILL_SHARE), wanted - stored);
+  while (contents.stored < goal && performance.now() < endMs) {
+    const count = Math.min(Math.ceil(wanted * FILL_SHARE), goal - contents.stored);
     const limitMs = Math.min(fillMs * FILL_SHARE, endMs - performance.now());
-    const part = await measure(on, "PUT", limitMs, (step) => fill(step, count, nextPath));
-    stored += part.objects;
+    const part = await measure(on, "PUT", limitMs, (step) => fill(step, contents, count));
 
     const stoppedBy = part.stoppedBy === "time limit" ? "" : part.stoppedBy;
-    addStep(run, { ...part, name: `PUT, up to ${stored.toLocaleString("en-US")}`, stoppedBy });
+    addStep(run, { ...part, name: `PUT, up to ${contents.stored.toLocaleString("en-US")}`, stoppedBy });
     if (stoppedBy !== "") break;
   }
-  return stored;
 }
 
-async function startAndGet(on: Deployment, stored: number): Promise<void> {
+async function startAndGet({ on }: Step): Promise<void> {
   await on.start();
-  await on.send({ method: "GET", path: pathOf(stored - 1, folders) });
+  await on.send({ method: "GET", path: LAST_PATH });
 }
 
 /** sherd reports the usage of a bucket only when the key index is complete. */
@@ -179,57 +198,115 @@ async function waitForIndex(step: Step): Promise<void> {
   }
 }
 
-/** Runs sherd on MinIO's drive, and then returns the drive to MinIO. */
-async function takeOver(run: Run, minio: Deployment, sherd: Deployment, stored: number): Promise<void> {
-  await minio.shutDown();
-  await runStep(run, sherd, "sherd's takeover: start to first GET", () => startAndGet(sherd, stored));
+/** Starts sherd on the drive of a stopped MinIO. */
+async function takeOver(run: Run, sherd: Deployment, contents: Contents): Promise<void> {
+  await runStep(run, sherd, "sherd's takeover: start to first GET", startAndGet);
   await runStep(run, sherd, "sherd's takeover: list the first page", listFirstPage);
   if (await runStep(run, sherd, "sherd's takeover: build the index", waitForIndex)) {
-    await runStep(run, sherd, "sherd's takeover: list all", (step) => listAll(step, stored));
+    await runStep(run, sherd, "sherd's takeover: list all", (step) => listAll(step, contents));
   }
-
-  await sherd.shutDown();
-  await minio.start();
 }
 
-/** `successor`: the sherd that takes over the drive; null = there is no takeover. */
-async function runSteps(run: Run, on: Deployment, successor: Deployment | null): Promise<void> {
-  await on.start();
-  await on.send({ method: "PUT", path: BUCKET });
-  const stored = await fillInParts(run, on);
+async function fillKillAndList(run: Run, on: Deployment, contents: Contents, listMs = stepMs): Promise<void> {
+  await fillInParts(run, on, contents);
 
   await on.stop();
-  await runStep(run, on, "after kill -9: start to first GET", () => startAndGet(on, stored));
-  await runStep(run, on, "list all", (step) => listAll(step, stored));
-  if (successor !== null) await takeOver(run, on, successor, stored);
+  await runStep(run, on, "after kill -9: start to first GET", startAndGet);
+  await runStep(run, on, "list all", (step) => listAll(step, contents), listMs);
+}
 
-  if (await runStep(run, on, "empty the bucket", (step) => empty(step, stored))) {
-    await runStep(run, on, "list the empty bucket", (step) => listAll(step, 0));
+async function emptyAndDelete(run: Run, on: Deployment, contents: Contents): Promise<void> {
+  if (await runStep(run, on, "empty the bucket", (step) => empty(step, contents), emptyMs)) {
+    await runStep(run, on, "list the empty bucket", (step) => listAll(step, contents));
     await runStep(run, on, "delete the bucket", () => on.send({ method: "DELETE", path: BUCKET }));
   }
   console.log(reportOf(run));
 }
 
-async function runServer(server: string, program: string, sherd: string): Promise<void> {
+// ---- runs
+
+async function newRun(server: string, program: string, title: string): Promise<Run> {
   const date = new Date().toISOString().slice(0, 10);
   const version = await versionOf(program);
   const conditions = `Measured on ${date} with ${server} ${version} and ${folders} prefixes,\non ${describeMachine()}.`;
 
+  progress(`${title} | step | ${COLUMNS.join(" | ")}`);
+  return { title, conditions, steps: [] };
+}
+
+/** Runs `work` with a function that makes deployments, which all share one new drive. */
+async function withDrive(work: (deploy: (program: string) => Deployment) => Promise<void>): Promise<void> {
   mkdirSync(values.where, { recursive: true });
   const folder = mkdtempSync(join(resolve(values.where), "bench-"));
-  const on = new Deployment(program, folder, ONE_DRIVE);
-  const successor = server === "sherd" ? null : new Deployment(sherd, folder, ONE_DRIVE);
-  progress(`${server} in ${folder} | step | ${COLUMNS.join(" | ")}`);
+  progress(`using ${folder}`);
+
+  const deployments: Deployment[] = [];
+  const deploy = (program: string): Deployment => {
+    const deployment = new Deployment(program, folder, ONE_DRIVE);
+    deployments.push(deployment);
+    return deployment;
+  };
 
   await withCleanUp(
-    () => runSteps({ server, conditions, steps: [] }, on, successor),
+    () => work(deploy),
     async () => {
-      await on.stop();
-      await successor?.stop();
+      for (const deployment of deployments) await deployment.stop();
       progress(`${values.keep ? "keeping" : "removing"} ${folder}`);
       if (!values.keep) rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
     },
   );
+}
+
+async function runSherd(sherdProgram: string): Promise<void> {
+  await withDrive(async (deploy) => {
+    const run = await newRun("sherd", sherdProgram, "sherd, from an empty drive");
+    const sherd = deploy(sherdProgram);
+    const contents = await createBucket(sherd, folders);
+
+    await fillKillAndList(run, sherd, contents);
+    await emptyAndDelete(run, sherd, contents);
+  });
+}
+
+async function runMinio(minioProgram: string, sherdProgram: string): Promise<void> {
+  await withDrive(async (deploy) => {
+    const run = await newRun("MinIO", minioProgram, "MinIO, from an empty drive");
+    const minio = deploy(minioProgram);
+    const contents = await createBucket(minio, folders);
+
+    await fillKillAndList(run, minio, contents);
+    await minio.shutDown();
+
+    const sherd = deploy(sherdProgram);
+    await takeOver(run, sherd, contents);
+    await sherd.shutDown();
+
+    await minio.start();
+    await emptyAndDelete(run, minio, contents);
+  });
+}
+
+/** MinIO gets only as long to list and to delete as to fill, so that most objects are left for sherd. */
+async function runOnCopies(minioProgram: string, sherdProgram: string): Promise<void> {
+  await withDrive(async (deploy) => {
+    const minio = deploy(minioProgram);
+    const contents = await createBucket(minio, folders);
+    await minio.shutDown();
+    await addCopies(minio.driveOf(0, 0), contents, copies);
+
+    const minioRun = await newRun("MinIO", minioProgram, "MinIO, on copied objects");
+    await minio.start();
+    await fillKillAndList(minioRun, minio, contents, fillMs);
+    await runStep(minioRun, minio, "empty the bucket", (step) => empty(step, contents, copies / 10), fillMs);
+    await minio.shutDown();
+    console.log(reportOf(minioRun));
+
+    const sherdRun = await newRun("sherd", sherdProgram, "sherd, on MinIO's drive");
+    const sherd = deploy(sherdProgram);
+    await takeOver(sherdRun, sherd, contents);
+    await fillKillAndList(sherdRun, sherd, contents);
+    await emptyAndDelete(sherdRun, sherd, contents);
+  });
 }
 
 if (values.render) {
@@ -237,6 +314,11 @@ if (values.render) {
 } else {
   const sherd = findProgram(values.sherd);
   const minio = servers.includes("MinIO") ? findProgram(Bun.env["MINIO"] || "minio") : null;
-  if (servers.includes("sherd")) await runServer("sherd", sherd, sherd);
-  if (minio !== null) await runServer("MinIO", minio, sherd);
+
+  if (minio !== null && copies > 0) {
+    await runOnCopies(minio, sherd);
+  } else {
+    if (servers.includes("sherd")) await runSherd(sherd);
+    if (minio !== null) await runMinio(minio, sherd);
+  }
 }
