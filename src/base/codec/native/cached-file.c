@@ -24,10 +24,15 @@
 
 static atomic_bool cached_open_is_unknown;
 
+/* Like open_to_read, but fails with EAGAIN unless the whole path is cached. */
 static int open_cached(const char *path) {
-    const struct {
+    struct {
         uint64_t flags, mode, resolve;
-    } how = {O_RDONLY | O_CLOEXEC, 0, OPEN_CACHED};
+    } how = {O_RDONLY | O_CLOEXEC | O_NOATIME, 0, OPEN_CACHED};
+    const int fd = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
+    if (fd >= 0 || errno != EPERM) return fd;
+
+    how.flags = O_RDONLY | O_CLOEXEC;
     return (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
 }
 

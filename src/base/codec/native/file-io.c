@@ -3,10 +3,19 @@
 #include "file-io.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+int open_to_read(const char *path, int flags) {
+    const int fd = open(path, flags | O_RDONLY | O_CLOEXEC | O_NOATIME);
+    if (fd >= 0 || errno != EPERM) return fd;
+
+    /* Only the file's owner may use O_NOATIME. */
+    return open(path, flags | O_RDONLY | O_CLOEXEC);
+}
 
 int read_fully(int fd, uint8_t *into, uint64_t bytes, uint64_t offset, int64_t *got) {
     uint64_t n = 0;

@@ -1,6 +1,7 @@
 /* download.c — see download.h. */
 #define _GNU_SOURCE
 #include "download.h"
+#include "../file-io.h"
 #include "shard-files.h"
 
 #include <errno.h>
@@ -60,7 +61,7 @@ static int open_files(struct download *d, const struct source *source) {
         const uint32_t shard = lowest_shard(rest);
         if (!gate_await(&d->gate, shard)) return ECANCELED;
 
-        d->fd[shard] = open(path, O_RDONLY | O_CLOEXEC);
+        d->fd[shard] = open_to_read(path, 0);
         if (d->fd[shard] < 0) return errno;
         path += strlen(path) + 1;
     }

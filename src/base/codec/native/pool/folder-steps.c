@@ -1,6 +1,7 @@
 /* folder-steps.c — see folder-steps.h. */
 #define _GNU_SOURCE
 #include "folder-steps.h"
+#include "../file-io.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -35,8 +36,15 @@ static enum entry_type type_of(int folder, const struct dirent *e) {
 }
 
 int read_directory(struct step *s) {
-    DIR *dir = opendir(path_of(s->a[0]));
-    if (!dir) return errno;
+    const int fd = open_to_read(path_of(s->a[0]), O_DIRECTORY);
+    if (fd < 0) return errno;
+
+    DIR *dir = fdopendir(fd);
+    if (!dir) {
+        const int error = errno;
+        close(fd);
+        return error;
+    }
 
     uint8_t *out = memory_of(s->a[1]);
     uint64_t used = 0, room = s->a[2];
