@@ -156,8 +156,8 @@ function updatesLatest(request: CopyObjectRequest): boolean {
 }
 
 /**
- * Throws SourceChanged unless a copy of `latest` would equal the copy of `source`. Concurrent copies that replace the
- * metadata, as caches send for a popular key, therefore do not make each other retry.
+ * Checks that a copy of `latest` would equal the copy of `source`, and throws SourceChanged otherwise. Concurrent
+ * copies that replace the metadata, as caches send for a popular key, therefore do not make each other retry.
  *
  * Race: (1) the copy opens its source; (2) another client overwrites or deletes the key, and gets 200; (3) the copy
  * commits. Without this check, the old content would return.

@@ -98,7 +98,7 @@ async function removeRemnants(
 
 /**
  * Copies the remains of an unreadable key into quarantine, so that a put can replace the key's xl.meta without
- * destroying the older versions. Returns false if a drive has failed. Does nothing if the other drives can heal the key.
+ * destroying the older versions. Returns false if a drive has failed. Does nothing if other drives can heal the key.
  */
 export async function quarantineRemains(set: ErasureSet, key: ObjectPath): Promise<boolean> {
   try {
