@@ -17,6 +17,7 @@ hidden byte isCommitted, lacksQuorum, isAborted, isUseful, isPruned;
 #define READ 254
 byte slowRound = NO_ROUND;
 byte nextSlot, idleLeft, slowLeft, forgetsLeft, crashesLeft;
+bit isRoundDue; /* calls have been lost, and the next step begins a round: see offerLoss */
 
 #define NO_REBUILD 0
 #define BEFORE_LOSS 1

@@ -20,11 +20,12 @@
 #define ACKNOWLEDGE 11
 #define TAKE_BACK 12
 #define HEAL 13
-#define BEGIN_SLOW_READ 14
-#define FENCE_AS_RESOLVER 15
-#define FENCE_AS_WRITER 16
-#define FENCE_WITHOUT_VOTES 17
-#define FENCE_AFTER_FAILURES 18
+#define LOSE_CALLS 14
+#define BEGIN_SLOW_READ 15
+#define FENCE_AS_RESOLVER 16
+#define FENCE_AS_WRITER 17
+#define FENCE_WITHOUT_VOTES 18
+#define FENCE_AFTER_FAILURES 19
 
 /* ---- responses. A round hears its drives at one instant. Only the slow round hears its slow drives later. */
 
@@ -105,7 +106,7 @@ inline offerOnDrive() {
   }
 }
 
-hidden byte isWaiting, accepted, refused, unsent, mayLackVotes;
+hidden byte isWaiting, accepted, refused, unsent, mayLackVotes, mayBeginRound, needsSubsets;
 
 /* The writer may have all responses so far, or none, or know that its other calls have failed. */
 inline offerFences() {
@@ -118,22 +119,15 @@ inline offerFences() {
   offer(FENCE_AFTER_FAILURES, found && isWaiting && !isVariant && (unsent & slowDrives & ~some) != 0)
 }
 
-inline offerWithSubset() {
+/* The steps that begin a round. */
+inline offerRounds() {
   found = (w == prompt -> SIZE(some) >= FAST_QUORUM : (WRITE.kind == PUT -> some == 0 : SIZE(some) >= MAJORITY));
   offer(SEND, WRITE.phase == IDLE && found);
   isVariant = true;
   offer(SEND, WRITE.phase == IDLE && found && w == prompt && WRITE.kind != PUT && some != ALL);
   isVariant = false;
 
-  found = (some & ~unsent) == 0 && refused + SIZE(some) > N - FAST_QUORUM;
-  offer(TAKE_BACK, TAKES_BACK && isWaiting && !WRITE.hasMissed && found);
   offerFences();
-
-  found = rebuild == BEFORE_KEY && w == 0 && SIZE(some) > HALF;
-  offer(HEAL, found);
-  isVariant = true;
-  offer(HEAL, found);
-  isVariant = false;
 
   if
   :: slowLeft && (slowDrives & ~some) != 0 ->
@@ -141,6 +135,29 @@ inline offerWithSubset() {
     offer(BEGIN_SLOW_READ, slow == SLOW_READ && w == 0 && some != 0);
     offerFences();
     isVariant = false
+  :: else
+  fi
+}
+
+inline offerWithinRound() {
+  found = (some & ~unsent) == 0 && refused + SIZE(some) > N - FAST_QUORUM;
+  offer(TAKE_BACK, TAKES_BACK && isWaiting && !WRITE.hasMissed && found);
+
+  found = rebuild == BEFORE_KEY && w == 0 && SIZE(some) > HALF;
+  offer(HEAL, found);
+  isVariant = true;
+  offer(HEAL, found);
+  isVariant = false
+}
+
+inline offerWithSubset() {
+  if
+  :: mayBeginRound -> offerRounds()
+  :: else
+  fi;
+
+  if
+  :: !isRoundDue -> offerWithinRound()
   :: else
   fi
 }
@@ -158,8 +175,10 @@ inline offerForWrite() {
 
   isWaiting = WRITE.phase == SENT && WRITE.hasBegun && !WRITE.isOrphan;
   found = accepted >= FAST_QUORUM;
-  offer(ACKNOWLEDGE, isWaiting && found);
-  for (some : 0 .. ALL) {
+  offer(ACKNOWLEDGE, isWaiting && found && !isRoundDue);
+
+  needsSubsets = mayBeginRound || (isWaiting && !WRITE.hasMissed) || rebuild == BEFORE_KEY;
+  for (some : 0 .. (needsSubsets -> ALL : 0)) {
     if
     :: IS_FIRST_OF_ITS_KIND(some) -> offerWithSubset()
     :: else
@@ -167,15 +186,34 @@ inline offerForWrite() {
   }
 }
 
+/*
+ * Before a round begins, the calls that are still on their way to a drive that is not slow are lost. LOSE_CALLS is a
+ * step of its own, and only the beginning of a round can follow that step. Many states differ only in the calls that
+ * are lost, so the checker tries the many ways to begin a round once for all of these states.
+ */
+inline offerLoss() {
+  found = false;
+  for (d : 0 .. N - 1) {
+    own = D.calls || D.forwards || D.commits[0].fate == ON_ITS_WAY || D.commits[1].fate == ON_ITS_WAY;
+    found = found || (own && !D.isSlow)
+  }
+
+  isAble = nextSlot < SLOTS || slowLeft || writes[0].phase == IDLE || writes[1].phase == IDLE;
+  mayBeginRound = isAble && !found;
+  offer(LOSE_CALLS, isAble && found)
+}
+
 inline offerSteps() {
   isVariant = false;
+  offerLoss();
+
   slowDrives = 0;
   inDoubt = 0;
   for (d : 0 .. N - 1) {
     slowDrives = slowDrives | (D.isSlow << d);
     inDoubt = inDoubt | ((S.doubt != 0) << WRITE_OF(S.stamp));
     if
-    :: !HAS(twins, d) -> offerOnDrive()
+    :: !HAS(twins, d) && !isRoundDue -> offerOnDrive()
     :: else
     fi
   }
@@ -190,7 +228,6 @@ inline failCommits(failed) {
   for (d : 0 .. N - 1) { C.fate = (C.fate == ON_ITS_WAY && HAS(failed, d) -> REFUSED : C.fate) }
 }
 
-/* A round begins. What is still on its way to a drive that is not slow is lost. */
 inline loseCalls() {
   for (d : 0 .. N - 1) {
     D.calls = (D.isSlow -> D.calls : 0);
@@ -242,7 +279,6 @@ inline takeCall() {
 inline beginFence() {
   own = (step == FENCE_AFTER_FAILURES -> ALL - some : 0);
   failCommits(own);
-  loseCalls();
 
   nextSlot = (slot + 1 == secondSlot -> slot + 2 : slot + 1);
   ROUND.write = w;
@@ -285,6 +321,7 @@ inline takeStep() {
   f = (step == SEND || step == HEAL || step == BEGIN_SLOW_READ || (found && slowRound == READ) -> 0 : STAMP(slot));
   knowsVotes = step != FENCE_WITHOUT_VOTES;
   isPruned = false;
+  isRoundDue = step == LOSE_CALLS;
   printf("step %d: write %d, stamp %d, drive %d, drives %d\n", step, WRITE.stamp, f, d, some);
 
   if
@@ -300,7 +337,6 @@ inline takeStep() {
   :: step == END_REBUILD -> endRebuild()
 
   :: step == SEND ->
-    loseCalls();
     some = (isVariant -> ALL : some);
     hear();
     some = (offers[chosen] >> 6) % 64;
@@ -314,7 +350,8 @@ inline takeStep() {
     ROUND.isOfWriter = true;
     takeBack()
   :: step == HEAL -> hear(); heal()
-  :: step == BEGIN_SLOW_READ -> loseCalls(); hear(); beginSlowRound(READ)
+  :: step == LOSE_CALLS -> loseCalls()
+  :: step == BEGIN_SLOW_READ -> hear(); beginSlowRound(READ)
   :: step >= FENCE_AS_RESOLVER -> beginFence()
   fi
 }
