@@ -140,11 +140,10 @@ export class ComparisonJob implements Job {
     this.dropOffline();
     this.comparisons++;
 
+    const isTakeover = hintStore.hasForeignWrites; // false once the drives count as compared
     hintStore.compared(this.positions);
     deps.left?.compared(set);
     await hintStore.flush();
-
-    const isTakeover = hintStore.hasForeignWrites;
     await hintStore.clearForeignNotes();
 
     const fields = {

@@ -161,3 +161,16 @@ test("an absent pool is neither formatted again nor left out, and a lost one can
   expect(await start([first, "./r{1...2}"])).toBe("all"); // under another name
   expect(await start([first], "--accept-loss")).not.toContain("sherd:");
 });
+
+test("the comparison after a takeover logs its end, even if nothing needed healing", async () => {
+  const options = { cwd, endpoints: ["./taken"] };
+  await using before = await ServerProcess.start(options);
+  await before.client.put("/bucket", "");
+  await before.stop();
+
+  // MinIO empties this folder when it starts.
+  rmSync(at("taken/.minio.sys/tmp"), { recursive: true });
+  await using server = await ServerProcess.start(options);
+  await says(server, "drive comparison started");
+  await says(server, "drive comparison finished");
+});
