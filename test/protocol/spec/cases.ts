@@ -37,7 +37,7 @@ export const SOUND: readonly string[] = [
   // A drive is replaced while another drive is being rebuilt.
   "2+2 replaces=1 rebuilding=1 fences=0 late=0 prompt=second first=put second=remove",
 
-  // Six drives, with no late message. Two fences for all pairs of writes would take many hours: see README.md.
+  // Six drives, with no late message. Two fences for all pairs of writes take hours: see README.md.
   "3+3 fences=1 late=0 prompt=second",
   "4+2 F=5 fences=1 late=0 prompt=second",
   "3+3 fences=2 late=0 prompt=second first=put second=remove-if slot=1",
