@@ -9,7 +9,7 @@ import type { CommitRequest, Committed, StoredVersion, VersionChange } from "#st
 
 const NO_VERSIONS = Object.assign(() => null, { all: () => [] });
 
-const bucket = { name: "b", lifecycle: [] } as unknown as Bucket;
+const bucket = { name: "b", versioning: { status: "" }, lifecycle: [] } as unknown as Bucket;
 const by = { accessKey: "who", signal: new AbortController().signal };
 const there = { versionId: "v1", modTimeNs: 1n, metaSys: new Map() } as unknown as StoredVersion;
 const REMOVAL = { kind: "delete-version", versionId: "v1" } as const;
