@@ -4,7 +4,8 @@ import { loadCodec } from "#base/codec/native.ts";
 import { present } from "#base/core/assert.ts";
 import { Errno, Op, step } from "#base/sys/disk.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
-import { SimulatedClock, seededRng } from "../../support/seeded.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
+import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   deleteKey,
@@ -111,6 +112,33 @@ test.each([
   const { pools } = await open(disk, after, 2);
   expect(await putLinks(pools, KEY)).toBe(isLinked);
   expect(await getBytes(pools, KEY)).toEqual(content);
+});
+
+/** Returns a store in which the log of one drive takes `syncMs` for each sync. The last write is late on that drive. */
+async function withLateDrive(drive: string, syncMs: number) {
+  const at = await filled();
+  const clock = at.set.clock as SimulatedClock;
+  const effect = (): Promise<void> => clock.sleep(syncMs);
+  at.disk.fail({ prefix: `${drive}/.minio.sys/sherd/log`, ops: [Op.fdatasync], effect });
+
+  await timed(clock, putLinks(at.pools, KEY));
+  return { ...at, clock };
+}
+
+const LATE_DRIVES = mounts(4).flatMap((drive) => [20, 100, 300].map((syncMs) => [drive, syncMs] as const));
+
+test.each(LATE_DRIVES)("a copy right after a write is linked if %s takes %d ms for a sync", async (drive, syncMs) => {
+  const { pools, clock, content } = await withLateDrive(drive, syncMs);
+
+  expect((await timed(clock, putLinks(pools, KEY))).value).toBe(true);
+  expect((await timed(clock, getBytes(pools, KEY))).value?.equals(content)).toBe(true);
+});
+
+test("a copy right after a write does not wait until a hung drive fails", async () => {
+  const { pools, clock } = await withLateDrive("/d4", 10 * WAIT_MS.call);
+
+  const { ms } = await timed(clock, putLinks(pools, KEY), 10);
+  expect(ms).toBeLessThan(2 * WAIT_MS.transfer);
 });
 
 test("links stay in the source's pool, and are declined if new versions go to another pool", async () => {

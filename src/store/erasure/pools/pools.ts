@@ -88,7 +88,7 @@ import {
 } from "../write/change-version.ts";
 import { stageCopy } from "../write/copy-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
-import { stageLinks } from "../write/link-version.ts";
+import { stageLinks, waitForLateDrives } from "../write/link-version.ts";
 import { purgeIfMissed, removalOfTombstones } from "../write/purge-versions.ts";
 import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
 import { withTrueDate } from "../write/true-date.ts";
@@ -438,6 +438,7 @@ export class Pools implements Store {
     const { bucket, key, version } = request;
     const path = await placeOf(this, bucket, key);
     const target = await this.setForWrite(path, 0);
+    await waitForLateDrives(target, path);
 
     const onAllDrives = await whenDecided(this, null, () => readPools([target], path, true));
     const found = findVersion(onAllDrives, version.versionId);

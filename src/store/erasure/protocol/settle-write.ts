@@ -168,7 +168,7 @@ class LateVotes extends LateResponses implements Unsettled {
 }
 
 function withoutLateDrives(stamp: Stamp): Unsettled {
-  return { stamp, isLate: () => false };
+  return { stamp, isLate: () => false, finished: () => Promise.resolve() };
 }
 
 /** Sends SETTLE to every drive that may have the stamp, including those whose vote is unknown. */

@@ -84,6 +84,8 @@ export interface Unsettled {
   readonly stamp: Stamp;
   /** True while the drive has not responded to the commit, and so still shows the previous state. */
   isLate(position: number): boolean;
+  /** Resolves when the late drives have responded. Call it only while a drive is late. */
+  finished(): Promise<void>;
 }
 
 /**

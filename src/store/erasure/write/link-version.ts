@@ -11,9 +11,11 @@ import { assert } from "#base/core/assert.ts";
 import type { Cancellation } from "#base/core/cancellation.ts";
 import { bad } from "#base/core/fan-out.ts";
 import { nullIfUnavailable, QuorumError } from "#base/core/quorum-error.ts";
-import { DriveError, type ShardFile } from "#store/storage/drive/drive.ts";
+import { withTimeout } from "#base/core/timeout.ts";
+import { DriveError, nameOf, type ObjectPath, type ShardFile } from "#store/storage/drive/drive.ts";
 import { dataDirectoryName } from "#store/storage/drive/key-path.ts";
 import { stagedFolder } from "#store/storage/drive/paths.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import type { ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { shardSources, storedParts } from "../protocol/shard-sources.ts";
@@ -35,6 +37,18 @@ interface Linking {
   /** Positions of the drives that must all succeed. */
   readonly holders: ReadonlySet<number>;
   readonly signal: Cancellation;
+}
+
+/**
+ * Waits briefly for the available drives that have not yet accepted this process's last write of the key. A write is
+ * acknowledged before the slowest drive has the files, so a copy right after the write could not link them.
+ */
+export async function waitForLateDrives(set: ErasureSet, key: ObjectPath): Promise<void> {
+  const lastWrite = set.unsettled.get(nameOf(key));
+  if (lastWrite === undefined) return;
+
+  const isAwaited = (position: number): boolean => lastWrite.isLate(position) && isAvailable(set, position);
+  if (set.present().some(isAwaited)) await withTimeout(set.clock, WAIT_MS.transfer, lastWrite.finished());
 }
 
 /** Implements Store.stageLinks. `source` is what the set for new versions has under the requested version id. */
