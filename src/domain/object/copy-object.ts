@@ -128,7 +128,7 @@ async function copyOnce(
     body,
     sameContentAs: mayKeepBytes(request, info) ? source : undefined,
     newVersionId,
-    ...(updatesLatest(request) ? { requireBase: (latest) => requireSameSource(request, source.version, latest) } : {}),
+    requireBase: updatesLatest(request) ? (latest) => requireSameSource(request, source.version, latest) : undefined,
     conditions,
     metadata,
     tagging: request.replaceTagging ?? info.tagging,

@@ -98,8 +98,13 @@ export class StatusCollector {
   }
 }
 
-/** A quarantined version may be only the remains of a delete, so the finding does not change the store's state. */
-function quarantineFindings(count: number): Finding[] {
+/**
+ * Reports the versions in quarantine. Such a version may be only the remains of a delete, so the finding does not
+ * change the store's state.
+ */
+async function quarantineFindings(sets: readonly ErasureSet[]): Promise<Finding[]> {
+  const counts = await Promise.all(sets.map((set) => unlessNoQuorum(countQuarantine(set))));
+  const count = sum(counts, (ofSet) => ofSet ?? 0);
   if (count === 0) return [];
 
   const text = `The quarantine holds the remains of ${counted(count, "object version")} that may be lost.`;
@@ -114,18 +119,16 @@ function withoutFailure<T extends { readonly failure: string | null }>(stuck: T)
 async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<StatusSummary> {
   const { pools, healReports, moves, replicator, nodes, level } = sources;
   const sets = pools.activeSets;
-  const [heal, { space, sampled }, objectBytes, lost, quarantined, poolFacts, replication, upgrade] = await Promise.all(
-    [
-      unlessNoQuorum(healStatus(pools, healReports)),
-      measureDrives(sources),
-      counter.get(),
-      Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
-      Promise.all(sets.map((set) => unlessNoQuorum(countQuarantine(set)))),
-      pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
-      unlessNoQuorum(replicator.status.facts(true)),
-      level.isBelowBuild ? level.facts(sources.endpoint) : undefined,
-    ],
-  );
+  const [heal, { space, sampled }, objectBytes, lost, quarantine, poolFacts, replication, upgrade] = await Promise.all([
+    unlessNoQuorum(healStatus(pools, healReports)),
+    measureDrives(sources),
+    counter.get(),
+    Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
+    quarantineFindings(sets),
+    pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
+    unlessNoQuorum(replicator.status.facts(true)),
+    level.isBelowBuild ? level.facts(sources.endpoint) : undefined,
+  ]);
 
   const reported = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
   const faults = new Map(reported.map((fault) => [fault.driveId, fault]));
@@ -168,7 +171,7 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
     replication: replication === null ? [] : targetRows(replication),
     stuckQueues: partsOfQueues([...ofNodes, ...outboxes]).map(queueRow),
     stuckLoops: loopRows(sampled),
-    findings: [...findingsOf(sampled), ...quarantineFindings(sum(quarantined, (count) => count ?? 0))],
+    findings: [...findingsOf(sampled), ...quarantine],
   };
   return { ...evaluateStatus(facts), ...facts };
 }

@@ -238,7 +238,7 @@ export interface PutObjectRequest extends ObjectTarget, NewMetadata, LongWrite {
    * Checks that `current` is the version on which the write is based, and throws otherwise. Null means that there is no
    * current version.
    */
-  requireBase?(current: StoredVersion | null): void;
+  readonly requireBase?: ((current: StoredVersion | null) => void) | undefined;
 }
 
 export interface PutObjectResult {
