@@ -5,7 +5,9 @@
 
 import { CachedReads } from "#base/codec/cached-reads.ts";
 import { loadCodec } from "#base/codec/native.ts";
+import type { TableChange } from "#base/sys/ordered-table.ts";
 import { SqliteTables } from "#base/sys/sqlite-tables.ts";
+import { FOLDERS } from "#store/storage/index/drive-index.ts";
 import { indexRow } from "#store/storage/index/index-row.ts";
 import { KeyIndex } from "#store/storage/index/key-index.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
@@ -52,6 +54,22 @@ export async function writeIndexes(
   metaSys: ReadonlyMap<string, Uint8Array> = new Map(),
   prefixes = PREFIXES,
 ): Promise<void> {
+  const meta = object(metaSys);
+  const rowCache = new RowCache();
+
+  await addIndexRows(drives, keys, (number) => {
+    const prefix = String(Math.floor((number * prefixes) / keys)).padStart(3, "0");
+    const path = `prefix-${prefix}/object-${String(number).padStart(9, "0")}`;
+    return indexRow({ bucket: "listed", path }, meta, 1n, rowCache);
+  });
+}
+
+/** Adds the rows with the numbers 0 to `count` - 1 to the index of each drive. The server must be stopped. */
+export async function addIndexRows(
+  drives: readonly string[],
+  count: number,
+  rowOf: (number: number) => TableChange,
+): Promise<void> {
   const tables = new SqliteTables(new CachedReads(loadCodec()));
   const failed = (error: unknown): never => {
     throw error;
@@ -62,17 +80,15 @@ export async function writeIndexes(
     if (typeof opened === "string") throw new Error(`${drive}: the index is ${opened}`);
     indexes.push(opened);
   }
-  const [meta, rowCache] = [object(metaSys), new RowCache()];
-  for (let from = 0; from < keys; from += ROWS_AT_ONCE) {
-    const rows = Array.from({ length: Math.min(ROWS_AT_ONCE, keys - from) }, (_, i) => {
-      const number = from + i;
-      const path = `prefix-${String(Math.floor((number * prefixes) / keys)).padStart(3, "0")}/object-${String(number).padStart(9, "0")}`;
-      return indexRow({ bucket: "listed", path }, meta, 1n, rowCache);
-    });
+
+  for (let from = 0; from < count; from += ROWS_AT_ONCE) {
+    const rows = Array.from({ length: Math.min(ROWS_AT_ONCE, count - from) }, (_, i) => rowOf(from + i));
     for (const index of indexes) index.note(rows, index.position());
     for (const index of indexes) await index.flushed();
   }
   for (const index of indexes) {
+    // The server would otherwise rebuild the index if the caller has added files to a bucket.
+    index.setNote(FOLDERS, "");
     await index.sync();
     await index.close();
   }

@@ -3,9 +3,13 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "#base/core/message-of.ts";
+import { indexRow } from "#store/storage/index/index-row.ts";
+import { RowCache } from "#store/storage/index/row-cache.ts";
+import { readMeta, stampOf } from "#store/storage/xl-meta/xl-meta.ts";
 import type { Deployment } from "../minio/deployment.ts";
 import { progress } from "../minio/programs.ts";
 import { inParallel } from "../minio/workloads.ts";
+import { addIndexRows } from "./indexed-drives.ts";
 import { type Call, Payload } from "./load.ts";
 
 export const BUCKET = "/size";
@@ -72,22 +76,42 @@ export async function createBucket(on: Deployment, folders: number): Promise<Con
 /**
  * Adds `count` objects to the drive of a stopped server, unless space runs out. Each object is a copy of the xl.meta
  * file of LAST_PATH. That works because the file contains the data of a small object, but not the key.
+ * Returns the paths of the new objects, in sorted order.
  */
-export async function addCopies(drive: string, contents: Contents, count: number): Promise<void> {
+export async function addCopies(drive: string, contents: Contents, count: number): Promise<string[]> {
   const file = readFileSync(join(drive, LAST_PATH, "xl.meta"));
+  // Filling one folder after the other needs far less of the page cache.
+  const paths = Array.from({ length: count }, () => nextPath(contents)).sort();
 
-  for (let n = 0; n < count; n++) {
-    if (n % SPACE_CHECK_OBJECTS === 0 && !hasRoom(drive)) break;
-    if (n % PROGRESS_COPIES === 0) progress(`  copying: ${n} objects so far`);
+  let copied = 0;
+  for (const path of paths) {
+    if (copied % SPACE_CHECK_OBJECTS === 0 && !hasRoom(drive)) break;
+    if (copied % PROGRESS_COPIES === 0) progress(`  copying: ${copied} objects so far`);
 
-    const folder = join(drive, nextPath(contents));
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, "xl.meta"), file);
-    contents.stored++;
+    mkdirSync(join(drive, path), { recursive: true });
+    writeFileSync(join(drive, path, "xl.meta"), file);
+    copied++;
   }
+  contents.stored += copied;
 
   // Otherwise the first server would wait for these writes.
   await Bun.$`sync -f ${drive}`;
+  return paths.slice(0, copied);
+}
+
+/** Adds copies to the key index of a stopped sherd. A takeover writes the same rows, but must read every file. */
+export async function indexCopies(drive: string, paths: readonly string[]): Promise<void> {
+  const file = readFileSync(join(drive, LAST_PATH, "xl.meta"));
+  const meta = readMeta(file);
+  const stamp = stampOf(file);
+  const rowCache = new RowCache();
+
+  await addIndexRows([drive], paths.length, (number) => {
+    if (number % PROGRESS_COPIES === 0) progress(`  indexing: ${number} objects so far`);
+
+    const path = (paths[number] as string).slice(BUCKET.length + 1);
+    return indexRow({ bucket: BUCKET.slice(1), path }, meta, stamp, rowCache);
+  });
 }
 
 /** Writes `count` objects, unless time or space runs out. */

@@ -22,6 +22,7 @@ import {
   empty,
   fill,
   goesOn,
+  indexCopies,
   LAST_PATH,
   listAll,
   listFirstPage,
@@ -31,9 +32,10 @@ import {
 const USAGE = `bun bench/macro/size.ts [options]     needs minio on the PATH, or MINIO=FILE
   --record          save each finished step in bench/results/size.jsonl, and update the tables in bench/README.md
   --render          only update the tables from that file
-  --server NAME     only sherd, or only minio, which includes sherd's takeover; not with --copies
+  --server NAME     only sherd, or only minio, which includes sherd's takeover
   --objects N       each takes two inodes and 8.5 kB; filling stops before the disk is full (5000000)
-  --copies N        begin with N objects that are copied on MinIO's drive; sherd then takes that drive over (0)
+  --copies N        begin with N objects that are copied on MinIO's drive; sherd then takes that drive over (0).
+                    With --server sherd, the objects are copied on sherd's drive. Not with --server minio
   --folders N       the number of prefixes that the objects are spread over (4096)
   --fill-minutes N  stop filling after this time, and go on with the objects so far (600)
   --step-minutes N  stop each later step after this time, and report how far it came (120)
@@ -92,7 +94,7 @@ const fillMs = Number(values["fill-minutes"]) * 60_000;
 const stepMs = Number(values["step-minutes"]) * 60_000;
 const emptyMs = Number(values["empty-minutes"]) * 60_000;
 const areNumbersValid = copies >= 0 && [wanted, folders, fillMs, stepMs, emptyMs].every((value) => value > 0);
-const areServersValid = copies > 0 ? values.server === undefined : servers.length > 0;
+const areServersValid = copies > 0 ? servers.includes("sherd") : servers.length > 0;
 if (values.help || !areNumbersValid || !areServersValid) {
   console.error(USAGE);
   process.exit(values.help ? 0 : 2);
@@ -259,9 +261,17 @@ async function withDrive(work: (deploy: (program: string) => Deployment) => Prom
 
 async function runSherd(sherdProgram: string): Promise<void> {
   await withDrive(async (deploy) => {
-    const run = await newRun("sherd", sherdProgram, "sherd, from an empty drive");
+    const title = copies > 0 ? "sherd, on copied objects" : "sherd, from an empty drive";
+    const run = await newRun("sherd", sherdProgram, title);
     const sherd = deploy(sherdProgram);
     const contents = await createBucket(sherd, folders);
+
+    if (copies > 0) {
+      await sherd.shutDown();
+      const drive = sherd.driveOf(0, 0);
+      await indexCopies(drive, await addCopies(drive, contents, copies));
+      await sherd.start();
+    }
 
     await fillKillAndList(run, sherd, contents);
     await emptyAndDelete(run, sherd, contents);

@@ -29,7 +29,7 @@ export const COMPLETE = "complete";
 const BUILT_TO = "built-to";
 const IDENTITY = "identity";
 /** The hash of the buckets' folders at the last clean stop. */
-const FOLDERS = "folders";
+export const FOLDERS = "folders";
 /** The number of clean stops. It tells copies apart that have the same position, since corrections have no sequence. */
 const STOPS = "stops";
 /**
