@@ -2,7 +2,7 @@
  * S3Client: sends signed requests as the test gives them, once, and returns the response unchanged. A broken connection
  * has status 0. Signature V4, with UNSIGNED-PAYLOAD or the x-amz-content-sha256 of the caller.
  */
-import { amzDate, sign } from "./signer.ts";
+import { amzDate, sha256, sign } from "./signer.ts";
 
 export interface Answer {
   readonly status: number;
@@ -56,6 +56,11 @@ export class S3Client {
   }
   delete(path: string, query = ""): Promise<Answer> {
     return this.call("DELETE", path, { query });
+  }
+
+  /** Calls an operation of the admin API, which requires a signed body. */
+  adminGet(operation: string): Promise<Answer> {
+    return this.call("GET", `/minio/admin/v3/${operation}`, { headers: { "x-amz-content-sha256": sha256("") } });
   }
 
   urlOf(path: string, query = ""): string {

@@ -41,11 +41,6 @@ export async function must(request: Promise<Answer>): Promise<Answer> {
   return answer;
 }
 
-/** Sends a GET to the admin API, which accepts only signed bodies. */
-export function adminGet(s3: S3Client, operation: string): Promise<Answer> {
-  return s3.call("GET", `/minio/admin/v3/${operation}`, { headers: { "x-amz-content-sha256": sha256("") } });
-}
-
 /** Writes versions of every kind into the three buckets. */
 export async function writeObjects(s3: S3Client): Promise<void> {
   const put = (path: string, body: string | Uint8Array, headers: Record<string, string> = {}) =>
@@ -126,7 +121,7 @@ export async function permissionsOf(url: string): Promise<Inventory["permissions
       read: await s3.get("/photos/f/untouched"),
       readRecords: await s3.get("/records/held"),
       write: await s3.put("/photos/refused", "x", md5Header("another body")),
-      administer: await adminGet(s3, "groups"),
+      administer: await s3.adminGet("groups"),
     });
   }
 

@@ -12,7 +12,7 @@ import { PROGRAM } from "../../support/program.ts";
 import { reservePort } from "../../support/reserve-port.ts";
 import { S3Client } from "../../support/s3-client.ts";
 import { SECRET, ServerProcess, USER } from "../../support/server-process.ts";
-import { adminGet, must } from "./inventory.ts";
+import { must } from "./inventory.ts";
 
 /** How a server is started. */
 export interface Setup {
@@ -69,7 +69,7 @@ export class Operator implements AsyncDisposable {
   }
 
   async summary(alias: string): Promise<StatusSummary> {
-    const { text } = await must(adminGet(this.s3(alias), "sherd/summary"));
+    const { text } = await must(this.s3(alias).adminGet("sherd/summary"));
     return STATUS_SUMMARY.parse(JSON.parse(text));
   }
 
