@@ -46,7 +46,7 @@ interface Contents {
 export async function healStatus(pools: Pools, reports: HealReports): Promise<HealStatus> {
   const survey = await reports.survey();
   const sets = pools.activeSets.map((set) => {
-    const behind = survey.drives.filter((drive) => drive.set === set.id && isBehind(drive));
+    const behind = survey.drives.filter((drive) => drive.set === set.id && isLagging(set, drive));
     const isShort = !set.drives.every(isOnline) || behind.some(({ needsRebuild }) => needsRebuild);
     return { set, behind, isShort };
   });
@@ -76,6 +76,11 @@ export async function healStatus(pools: Pools, reports: HealReports): Promise<He
     belowFull: counts.reduce((sum, count) => (sum === null || count === null ? null : sum + count)),
     secondsLeft: isAllOnline ? longest(drives.map(({ secondsLeft }) => secondsLeft)) : null,
   };
+}
+
+/** A single drive is also compared after a crash or a takeover, but has no other drive to lag behind. */
+function isLagging(set: ErasureSet, drive: DriveReport): boolean {
+  return set.size === 1 ? drive.needsRebuild : isBehind(drive);
 }
 
 /** Merges the nodes' reports of one drive. They replay their hints concurrently, so the slowest one counts. */

@@ -174,3 +174,21 @@ test("the comparison after a takeover logs its end, even if nothing needed heali
   await says(server, "drive comparison started");
   await says(server, "drive comparison finished");
 });
+
+test.each(["crash", "takeover"])("a single drive is not reported as degraded after a %s", async (cause) => {
+  const options = { cwd, endpoints: [`./${cause}`] };
+  await using before = await ServerProcess.start(options);
+  await before.client.put("/bucket", "");
+  await before.client.put("/bucket/key", "text");
+
+  if (cause === "crash") {
+    await before.kill();
+  } else {
+    await before.stop();
+    rmSync(at("takeover/.minio.sys/tmp"), { recursive: true });
+  }
+
+  await using server = await ServerProcess.start(options);
+  const { text } = await server.client.adminGet("sherd/summary");
+  expect(JSON.parse(text)).toMatchObject({ state: "safe", belowFullRedundancy: 0 });
+});
