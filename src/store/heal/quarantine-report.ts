@@ -23,9 +23,12 @@ export async function quarantineCommand(
     drives += restores ? await restoreQuarantined(set, id, locks) : await dropQuarantined(set, id);
   }
 
-  const done = restores ? "restored" : "dropped";
-  const text = drives === 0 ? `no drive has ${id} in quarantine\n` : `${done} on ${counted(drives, "drive")}\n`;
-  return { text, failed: drives === 0 };
+  if (drives > 0)
+    return { text: `${restores ? "restored" : "dropped"} on ${counted(drives, "drive")}\n`, failed: false };
+  if (!restores) return { text: `no drive has ${id} in quarantine\n`, failed: true };
+
+  const causes = "the version is not in quarantine, exists again, or has damaged metadata";
+  return { text: `${id} was not restored: ${causes}\n`, failed: true };
 }
 
 /** The versions that one drive has in quarantine, or the error from listing them. */

@@ -153,6 +153,7 @@ test("a version on a single drive is quarantined, listed, restored, and dropped 
   }
   expect(sherd(cwd, ["--drop", id])).toEqual({ text: "dropped on 1 drive\n", code: 0 });
   expect(sherd(cwd, ["--drop", id]).code).toBe(1);
+  expect(sherd(cwd, ["--restore", id])).toEqual({ text: expect.stringContaining("was not restored"), code: 1 });
   expect(sherd(cwd, []).text).toBe("nothing is in quarantine\n");
 });
 
