@@ -7,7 +7,8 @@ import { join } from "node:path";
 import { IS_LONG } from "../../support/long-form.ts";
 import { MountedDrive, mountRefusal } from "../../support/mounted-drive.ts";
 import { NodeProcesses } from "../../support/node-processes.ts";
-import type { S3Client } from "../../support/s3-client.ts";
+import type { Answer, S3Client } from "../../support/s3-client.ts";
+import { completeDocument, texts } from "../../support/server.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -335,4 +336,54 @@ longTest("six drives become five if the data fit (needs mounts)", async () => {
 
   await fitting.fill(5, 0.85);
   expect(await fitting.move(5, 4)).toMatch(/The drain moves .* have room for /);
+});
+
+const MEDIUM = randomBytes(600_000);
+const COPY = { "x-amz-copy-source": "/plain/source", "x-amz-metadata-directive": "REPLACE" };
+
+/** Prepares one request of each kind that stages shard files. */
+async function writesWithShards(client: S3Client): Promise<Record<string, () => Promise<Answer>>> {
+  await client.put("/plain", "");
+  await client.put("/plain/source", MEDIUM);
+
+  const created = await client.call("POST", "/plain/parts", { query: "uploads" });
+  const query = `uploadId=${texts(created.text, "UploadId")[0]}`;
+  const putPart = () => client.call("PUT", "/plain/parts", { query: `partNumber=1&${query}`, body: MEDIUM });
+  const body = completeDocument([{ number: 1, etag: (await putPart()).headers.get("etag") ?? "" }]);
+
+  return {
+    put: () => client.put("/plain/other", MEDIUM),
+    copy: () => client.put("/plain/other", "", COPY),
+    "metadata copy": () => client.put("/plain/source", "", COPY),
+    part: putPart,
+    completion: () => client.call("POST", "/plain/parts", { query, body }),
+  };
+}
+
+// A commit that fails for lack of space marks the drive as failing, and only a successful commit clears the mark.
+shortTest.each([1, 4])("any write can be the first after %d drives were full (needs mounts)", async (count) => {
+  using drives = new Drives(32 * MIB);
+  const endpoints = ["./d1", "./d2", "./d3", "./d4"].slice(0, count);
+  drives.mount(...endpoints);
+  await using server = await ServerProcess.start({ cwd: drives.cwd, endpoints, flags: FLAGS });
+  const { client } = server;
+
+  const hasFullDrives = async (wanted: number): Promise<boolean> => {
+    const { text } = await client.adminGet("sherd/summary");
+    return (text.match(/"state":"full"/g) ?? []).length === wanted;
+  };
+
+  const errors: string[] = [];
+  for (const [name, write] of Object.entries(await writesWithShards(client))) {
+    drives.fill();
+    await waitFor("full drives", () => hasFullDrives(count));
+    await putUntilFull(client, "/plain/small", SMALL);
+
+    drives.makeRoom();
+    await waitFor("free space", () => hasFullDrives(0));
+
+    const { status, text } = await write();
+    if (status !== 200 || text.includes("<Error>")) errors.push(`${name}: ${text}`);
+  }
+  expect(errors).toEqual([]);
 });

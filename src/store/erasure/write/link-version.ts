@@ -21,7 +21,7 @@ import type { ObjectVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
 import { shardSources, storedParts } from "../protocol/shard-sources.ts";
 import type { PlacedVersion } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { isAvailable, parityFor } from "../set/quorum.ts";
+import { isAvailable, parityFor, spareQuorumFor } from "../set/quorum.ts";
 import { BLOCK_BYTES, ShardFiles } from "../shards/write-shards.ts";
 import type { LinkRequest, StoredPart } from "../store.ts";
 import { bodyOf, bytesToCopy, classParityOf } from "./copy-version.ts";
@@ -66,6 +66,9 @@ export async function stageLinks(source: PlacedVersion, request: LinkRequest): P
   const parity = parityFor(set, classParity);
   const holders = new Set(set.present().filter((position) => isAvailable(set, position)));
   if (body.parityShards !== parity || !haveShardFiles(source, body, holders)) return null;
+
+  // A drive that was full stays unavailable until it accepts a commit. Only an ordinary write tries such a drive.
+  if (holders.size < spareQuorumFor(set, body.dataShards, classParity)) return null;
   assert(request.verifies || parity === 0, "only verified shards count as spare shards");
 
   const op = set.resources.rng.uuid();
