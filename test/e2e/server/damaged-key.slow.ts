@@ -1,8 +1,8 @@
-/** An upload to a key whose xl.meta is damaged succeeds, and destroys no older version. ADR 0018. */
+/** A change of a key whose xl.meta is damaged succeeds, and destroys no older version and no other key. ADR 0018. */
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { STATUS_SUMMARY } from "#base/observe/status/status-summary.ts";
 import { enableVersioning, type S3Server, startServer } from "../../support/server.ts";
 import { shardFilesIn } from "../../support/shard-files.ts";
@@ -27,15 +27,19 @@ async function writeKeys(s3: S3Server): Promise<string> {
   return (await s3.call("HEAD", "/versioned/key")).headers.get("x-amz-version-id") ?? "";
 }
 
+function damageKey(s3: S3Server, bucket: string, drives: readonly string[]): void {
+  for (const drive of drives) {
+    const path = join(s3.root, drive, bucket, "key/xl.meta");
+    writeFileSync(path, readFileSync(path, "latin1").replace(MARK, "MARKMARJ"), "latin1");
+  }
+}
+
 async function damageAndOverwrite(s3: S3Server, drives: readonly string[]): Promise<void> {
   await s3.halt(); // applies the commit log
   await s3.restart();
 
   for (const bucket of BUCKETS) {
-    for (const drive of drives) {
-      const path = join(s3.root, drive, bucket, "key/xl.meta");
-      writeFileSync(path, readFileSync(path, "latin1").replace(MARK, "MARKMARJ"), "latin1");
-    }
+    damageKey(s3, bucket, drives);
 
     expect((await s3.call("PUT", `/${bucket}/key`, { body: "new" })).status).toBe(200);
     expect((await s3.call("GET", `/${bucket}/key`)).text).toBe("new");
@@ -77,4 +81,34 @@ test("older versions that the other drives still have are healed instead", async
   await damageAndOverwrite(s3, ["d1", "d2"]);
   await waitFor("the old version", async () => (await s3.call("GET", "/versioned/key", { query })).text === OLD);
   expect(await problemsOf(s3)).not.toContain("quarantine");
+});
+
+test.each([
+  ["DELETE", "./d1", ["d1"]],
+  ["DELETE", "./d{1...4}", ["d1", "d2", "d3", "d4"]],
+  ["PUT", "./d1", ["d1"]],
+])("a %s on %s leaves the keys below the damaged key alone", async (method, endpoints, drives) => {
+  const s3 = await startServer({}, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), endpoints);
+  await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
+  await writeKeys(s3);
+  const [shard = ""] = shardFilesIn(join(s3.root, "d1/versioned/key"));
+  writeFileSync(join(dirname(shard), ".DS_Store"), "");
+
+  // On the drives, these names look like data directories of `key`.
+  const buckets = ["plain", "versioned"];
+  const names = [crypto.randomUUID(), `${crypto.randomUUID()}/photo`];
+  const paths = buckets.flatMap((bucket) => names.map((name) => `/${bucket}/key/${name}`));
+  for (const path of paths) await s3.call("PUT", path, { body: OLD });
+  await s3.halt();
+  await s3.restart();
+
+  for (const bucket of buckets) {
+    damageKey(s3, bucket, drives);
+    expect((await s3.call(method, `/${bucket}/key`)).code).toBeUndefined();
+  }
+
+  for (const path of paths) expect((await s3.call("GET", path)).text.length).toBe(OLD.length);
+  const quarantine = join(s3.root, "d1/.minio.sys/sherd/quarantine");
+  expect([...new Bun.Glob("*/data/part.1").scanSync(quarantine)]).toHaveLength(1);
+  expect(await problemsOf(s3)).toContain("the remains of 1 object version ");
 });

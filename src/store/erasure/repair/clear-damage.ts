@@ -103,7 +103,7 @@ async function removeRemnants(
 export async function quarantineRemains(set: ErasureSet, key: ObjectPath): Promise<boolean> {
   try {
     const { remnants } = await damageOf(set, key);
-    for (const remnant of remnants) await quarantineOn(set, key, remnant, await dataDirsOn(remnant.drive, key));
+    for (const remnant of remnants) await quarantineOn(set, key, remnant);
     return true;
   } catch (error) {
     if (error instanceof DriveError || error instanceof QuorumError) return false;
@@ -151,17 +151,29 @@ async function dataDirsOn(drive: Drive, key: ObjectPath): Promise<string[]> {
   const dataDirs: string[] = [];
   for await (const page of pagesOnDrive(drive, key)) {
     if (!page.ok) throw page.error;
-    dataDirs.push(...page.value.names.filter(isUuidText));
+
+    for (const name of page.value.names.filter(isUuidText)) {
+      if (await isDataDir(drive, key, name)) dataDirs.push(name);
+    }
   }
   return dataDirs;
 }
 
-async function quarantineOn(
-  set: ErasureSet,
-  key: ObjectPath,
-  { drive, state }: Remnant,
-  dataDirs: readonly string[],
-): Promise<void> {
+/** Tells a data directory of the key `photos` from the directory of another key, such as `photos/<uuid>/small.jpg`. */
+async function isDataDir(drive: Drive, key: ObjectPath, name: string): Promise<boolean> {
+  const directory = await drive.maintenance.dataDirectory(key, name);
+  if (!directory.ok) throw directory.error;
+  if (directory.value?.onlyParts === true) return true;
+
+  // A stray file beside the shards, such as .DS_Store, must not keep a version out of the quarantine.
+  const firstPart = await drive.shardSize({ ...key, dataDir: name, part: 1 });
+  if (!firstPart.ok) throw firstPart.error;
+  return firstPart.value !== null;
+}
+
+async function quarantineOn(set: ErasureSet, key: ObjectPath, { drive, state }: Remnant): Promise<void> {
+  const dataDirs = await dataDirsOn(drive, key);
+
   for (const dataDir of dataDirs.length === 0 ? [""] : dataDirs) {
     const modTimeNs = state.stamp;
     const quarantined = await drive.maintenance.quarantine({
@@ -179,16 +191,11 @@ async function quarantineOn(
 
 async function removeFrom(set: ErasureSet, key: ObjectPath, remnant: Remnant, quarantines: boolean): Promise<void> {
   const { drive, state } = remnant;
-  const dataDirs = await dataDirsOn(drive, key);
-  if (quarantines) await quarantineOn(set, key, remnant, dataDirs);
+  if (quarantines) await quarantineOn(set, key, remnant);
 
   await replaceOn(set, drive, key, { prior: state.stamp, meta: XlMeta.empty(), op: "", dataDirs: [] });
-  const left = await drive.read(key);
-  if (!left.ok) throw left.error;
-  if (left.value.meta !== null) return; // the key has been written since
 
-  for (const name of dataDirs) {
-    const gone = await drive.maintenance.discardData(key, name);
-    if (!gone.ok) throw gone.error;
-  }
+  // Remove only shard files. A directory with a UUID as its name can also hold other keys.
+  const removed = await drive.maintenance.leftovers(key, true);
+  if (!removed.ok) throw removed.error;
 }
