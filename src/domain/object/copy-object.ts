@@ -83,6 +83,10 @@ function ofSource(error: ObjectError, { bucket, key, versionId }: CopySource): O
 export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest): Promise<CopyObjectResult> {
   checkKey(request.key);
 
+  // Concurrent copies would use up each other's attempts, because rewriting an object can change its stored ETag.
+  const name = `${request.bucket}/${request.key}`;
+  using _ = updatesLatest(request) ? await ctx.selfCopies.acquire(name, request.by.signal) : null;
+
   // The client may have received the version id already, so all attempts must use the same id.
   let newVersionId: string | undefined;
   const onAccepted = (write: AcceptedWrite): void => {

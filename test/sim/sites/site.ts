@@ -266,6 +266,7 @@ export class Site {
         rng,
         region: "",
       },
+      selfCopies: processLocks(),
       ...{ ending: processLocks(), hooks: new CommitHooks(), quotas: new QuotaLedger(), defaultChecksum: null },
       complianceStaysLocal: false,
       transforms: newTransforms({ codec, jobs, rng, lanes, senders, kms }, TRANSFORMS),

@@ -4,6 +4,7 @@ import { reachableHost } from "#app/config/option-values.ts";
 import type { ServerOptions } from "#app/config/options.ts";
 import { VERSION } from "#app/config/version.ts";
 import { Emitter } from "#base/core/emitter.ts";
+import { processLocks } from "#base/core/process-locks.ts";
 import { WorkerLocks } from "#base/core/worker-locks.ts";
 import { namedWaits } from "#base/observe/long-turns.ts";
 import { Queues } from "#base/observe/status/queues.ts";
@@ -173,6 +174,7 @@ function objectContextOf(options: ServerOptions, facilities: Facilities, store: 
     rng,
     region: options.region,
     ending: new WorkerLocks({ purpose: "end of upload", peers, nodeLocks, clock }),
+    selfCopies: processLocks(),
     hooks: new CommitHooks(),
     spans: observers,
     audit: observers,

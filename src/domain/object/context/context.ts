@@ -31,6 +31,8 @@ export interface ObjectContext {
   readonly region: string;
   /** Serializes requests that complete or abort the same upload, by upload id. */
   readonly ending: Locks;
+  /** Serializes this process's copies of an object onto itself, by `bucket/key`. */
+  readonly selfCopies: Locks;
   readonly hooks: CommitHooks;
   readonly quotas: QuotaLedger;
   /** The checksum algorithm for uploads without a checksum. null if they get none. */

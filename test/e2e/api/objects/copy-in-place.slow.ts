@@ -42,6 +42,13 @@ const CASES: [string, Headers, Headers, boolean][] = [
   ["new-object-key", SSE_S3, { ...COPY, ...SSE_S3 }, true],
 ];
 
+/** The name, the headers and the content of objects that many clients copy at once. */
+const POPULAR: [string, Headers, string][] = [
+  ["plain", {}, BODY],
+  ["sse-s3", SSE_S3, BODY],
+  ["sse-kms-inline", SSE_KMS, "small"],
+];
+
 let s3: S3Server;
 
 function folderOf(path: string, drive = "d1"): string {
@@ -205,9 +212,10 @@ describe.each([
     ["versioned", "linked", BODY],
   ])("a copy does not undo a concurrent change: %s, %s", expectNoLostChange);
 
-  test("many concurrent copies of one key all succeed", async () => {
-    await put("/bucket/popular");
-    const touch = (_: unknown, n: number): Promise<Answer> => copy("/bucket/popular", { "x-amz-meta-n": String(n) });
+  test.each(POPULAR)("many concurrent copies of one key all succeed: %s", async (name, headers, body) => {
+    const path = `/bucket/popular-${name}`;
+    await put(path, headers, body);
+    const touch = (_: unknown, n: number): Promise<Answer> => copy(path, { ...headers, "x-amz-meta-n": String(n) });
     const responses = await Promise.all(Array.from({ length: 40 }, touch));
     expect(responses.filter(({ code }) => code !== undefined)).toEqual([]);
   });
