@@ -643,6 +643,18 @@ describe("mv", () => {
     expect(contents.sort()).toEqual(KEYS_BEFORE);
   });
 
+  test("keeps an object whose source name differs only by a leading slash", async () => {
+    await ok("mb s/slashed");
+    await ok("pipe s/slashed/a/x", "content");
+
+    await refused("mv --attr a=b s/slashed//a/x s/slashed/a/x", "is the same object");
+    await refused("mv s/slashed//a//x twin/slashed/a/", "is the same object");
+    expect(await ok("cat s/slashed/a/x")).toBe("content");
+
+    await ok("mv s/slashed//a/x s/slashed/b");
+    expect(await keysIn("s/slashed")).toEqual(["b"]);
+  });
+
   test("keeps a file or an object that changes during the copy", async () => {
     write({ "busy/file": "old" });
     await ok("mb s/busy");

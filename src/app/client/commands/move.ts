@@ -57,6 +57,7 @@ class Move implements Transfer {
       await this.download(from, to, before.size);
     } else {
       await this.checkTarget(to);
+      await requireOtherObject(from, to);
       await this.copier.copy(from, to, before.size);
     }
 
@@ -143,6 +144,12 @@ async function fingerprintOf(place: PathOperand): Promise<Fingerprint | null> {
 async function isSameObject(a: RemotePath, b: RemotePath): Promise<boolean> {
   const first = await fingerprintOf(a);
   return first !== null && Bun.deepEquals(first, await fingerprintOf(b));
+}
+
+/** Checks that the source `/a` is not the target `a`, since a server may drop leading slashes. Throws ClientError. */
+async function requireOtherObject(from: PathOperand, to: RemotePath): Promise<void> {
+  if (from.kind === "local" || !from.key.startsWith("/")) return;
+  if (await isSameObject(from, to)) throw new ClientError(`not moved, because ${nameOf(to)} is the same object`);
 }
 
 async function removeSource(source: PathOperand, { etag }: Fingerprint): Promise<void> {
