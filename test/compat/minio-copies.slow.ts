@@ -84,7 +84,7 @@ test.each(["d1", "d{1...4}"])("multipart objects on %s keep their files, ETag, p
   const sherd = await startServer(ENV, folder, `./${drives}`);
   try {
     for (const [path, original] of originals) {
-      expect(await writesShards(join(folder, "d1", path), () => touch(sherd, path, "first")), path).toBe(false);
+      expect(await writesShards(folder, path, () => touch(sherd, path, "first")), path).toBe(false);
 
       const { text } = await touch(sherd, path, "sherd");
       expect(texts(text, "ChecksumSHA1")[0], path).toEndWith("-2");

@@ -1,5 +1,5 @@
 /** Shows whether a request has written an object's data again. */
-import { readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 /** Returns the paths of the shard files below the folder of a key on one drive. */
@@ -15,15 +15,27 @@ export function shardFilesIn(keyFolder: string): string[] {
   }
 }
 
-/** Runs the request, and returns true if the key then has a shard file that is not a link to an earlier file. */
-export async function writesShards(keyFolder: string, request: () => Promise<unknown>): Promise<boolean> {
-  const before = identitiesIn(keyFolder);
+/**
+ * Runs the request, and returns true if the key at `path` then has shard files that are not links to earlier files.
+ * `root` contains the drives d1, d2 and so on. The majority of the drives decides, because a write is acknowledged
+ * before the slowest drive has its files.
+ */
+export async function writesShards(root: string, path: string, request: () => Promise<unknown>): Promise<boolean> {
+  const drives = readdirSync(root).filter((name) => /^d\d+$/.test(name));
+  const keyFolders = drives.map((drive) => join(root, drive, path));
+  const before = new Set(keyFolders.flatMap((folder) => [...identitiesIn(folder)]));
+  if (before.size === 0) throw new Error(`${path} has no shard files`);
+
   await request();
-  return !identitiesIn(keyFolder).isSubsetOf(before);
+
+  const written = keyFolders.filter((folder) => !identitiesIn(folder).isSubsetOf(before));
+  return 2 * written.length > drives.length;
 }
 
 /** File systems reuse inode numbers, so the modification time is part of a file's identity. */
 function identitiesIn(keyFolder: string): Set<string> {
+  if (!existsSync(keyFolder)) return new Set();
+
   const files = shardFilesIn(keyFolder).flatMap((path) => statSync(path, { throwIfNoEntry: false }) ?? []);
   return new Set(files.map(({ ino, mtimeMs }) => `${ino} ${mtimeMs}`));
 }

@@ -68,7 +68,7 @@ function copy(path: string, headers: Headers = {}): Promise<Answer> {
 }
 
 function copyWritesShards(path: string, headers: Headers = {}): Promise<boolean> {
-  return writesShards(folderOf(path), async () => expect((await copy(path, headers)).code).toBeUndefined());
+  return writesShards(s3.root, path, async () => expect((await copy(path, headers)).code).toBeUndefined());
 }
 
 /** Checks the content, and returns the headers that two copies of the same source must share. */

@@ -344,7 +344,7 @@ test("new metadata keep the stored bytes only under the same customer key", asyn
   for (const key of [KEY, OTHER]) {
     const headers = { ...source, ...customer(key), "x-amz-metadata-directive": "REPLACE" };
     const copy = async () => expect((await call("PUT", "/box/touched", headers)).status).toBe(200);
-    expect(await writesShards(join(root, "tls/d1/box/touched"), copy)).toBe(key === OTHER);
+    expect(await writesShards(join(root, "tls"), "box/touched", copy)).toBe(key === OTHER);
     expect((await call("GET", "/box/touched", customer(key))).bytes.equals(content)).toBe(true);
   }
 });
