@@ -63,20 +63,40 @@ export function canonicalRequestAt(path: string, parts: Omit<SignedParts, "rawPa
   for (const name of parts.signedHeaders) {
     const header = parts.headers.get(name);
     if (header === undefined) hoisted ??= hoistedValues(parts);
-    text = `${text}${name}:${canonicalValue(name, header, hoisted)}\n`;
+    const value = canonicalValue(name, header, hoisted) ?? valueBeforeProxy(name, parts.headers);
+    text = `${text}${name}:${value}\n`;
   }
   return `${text}\n${parts.signedNames ?? parts.signedHeaders.join(";")}\n${parts.payloadHash}`;
 }
 
 const NO_BLANKS = /^[\x21-\x7e]*$/;
 
-function canonicalValue(name: string, header: string | undefined, hoisted?: ReadonlyMap<string, string>): string {
+/** Returns the canonical value of a signed header, or null if neither the headers nor the query have a value. */
+function canonicalValue(
+  name: string,
+  header: string | undefined,
+  hoisted?: ReadonlyMap<string, string>,
+): string | null {
   if (header !== undefined && NO_BLANKS.test(header)) return header;
 
   const fromQuery = header === undefined;
   const value = header ?? hoisted?.get(name);
-  if (value === undefined) return name === "expect" ? "100-continue" : "";
+  if (value === undefined) return null;
   return /^[\x20-\x7e]*$/.test(value) ? collapse(value) : collapseBytes(value, fromQuery);
+}
+
+/**
+ * Returns the value that the client signed for a header that the request lacks, or "" if the value is unknown.
+ *
+ * A proxy frames the body anew, and removes the framing headers that the new request does not need.
+ */
+export function valueBeforeProxy(name: string, headers: SignedParts["headers"]): string {
+  if (name === "expect") return "100-continue";
+  if (name === "transfer-encoding") return "chunked";
+
+  // A chunked body can have any length, so a signature for an empty body must not match.
+  if (name === "content-length" && !headers.has("transfer-encoding")) return "0";
+  return "";
 }
 
 /** Returns the headers that are in the query, as in presigned URLs. Among repeated ones, the first wins. */

@@ -3,7 +3,7 @@
  * when the standard signature does not match. Each variant encodes the received request unambiguously, so one signature
  * never matches two different requests.
  */
-import { encodeS3, type Scope, type SignedParts, signCanonical } from "#base/core/sigv4.ts";
+import { encodeS3, type Scope, type SignedParts, signCanonical, valueBeforeProxy } from "#base/core/sigv4.ts";
 import { canonicalPath, sameSignature } from "./sigv4.ts";
 
 const SIGNATURE_PARAMETER = "X-Amz-Signature=";
@@ -44,7 +44,8 @@ function valuesInOrder({ query }: SignedParts): string {
 }
 
 function canonicalOf(parts: SignedParts, path: string, query: string, blanks: (value: string) => string): string {
-  const headers = parts.signedHeaders.map((name) => `${name}:${blanks(parts.headers.get(name) ?? "")}\n`).join("");
+  const signedValue = (name: string): string => parts.headers.get(name) ?? valueBeforeProxy(name, parts.headers);
+  const headers = parts.signedHeaders.map((name) => `${name}:${blanks(signedValue(name))}\n`).join("");
   return `${parts.method}\n${path}\n${query}\n${headers}\n${parts.signedHeaders.join(";")}\n${parts.payloadHash}`;
 }
 

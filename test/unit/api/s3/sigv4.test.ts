@@ -114,3 +114,21 @@ test("known deviations of libraries are accepted, and no other request has the s
   expect(accepts("/b/k", "prefix=a+b", text("/b/k", "prefix=a%2Bb"))).toBe(false);
   expect(accepts("/b/k%252F", "", text("/b/k%2F", ""))).toBe(false);
 });
+
+test.each([
+  ["expect", "100-continue", { "content-length": "5" }, true],
+  ["transfer-encoding", "chunked", { "content-length": "5" }, true],
+  ["content-length", "0", {}, true],
+  ["content-length", "5", {}, false],
+  ["content-length", "0", { "content-length": "5" }, false],
+  ["content-length", "0", { "transfer-encoding": "chunked" }, false],
+  ["content-type", "text/plain", {}, false],
+])("a proxy replaces the signed %s: %s with %j, and the signature matches: %p", (name, value, forwarded, matches) => {
+  const date = "20130524T000000Z";
+  const request = { method: "PUT", rawPath: "/b/k", query: [], signedHeaders: [name], payloadHash: EMPTY };
+  const signature = signRequest({ ...request, headers: new Map([[name, value]]) }, scope, date, key);
+
+  const received = { ...request, headers: new Map<string, string>(Object.entries(forwarded)) };
+  expect(signRequest(received, scope, date, key) === signature).toBe(matches);
+  expect(isSignedOtherwise(received, "", { scope, date, key, signature })).toBe(matches);
+});
