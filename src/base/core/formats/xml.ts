@@ -21,8 +21,18 @@ export async function parseLongXmlDocument(
   return named(await readXmlInPieces(utf8(bytes), pause), root);
 }
 
+/**
+ * Other names that SDKs give to a root element, and that AWS and MinIO accept. Examples are early releases of version 3
+ * of the AWS SDK for JavaScript (aws/aws-sdk-js-v3#2139), and the Dart SDK (agilord/aws_client#413).
+ */
+const ROOT_OF_ALIAS: ReadonlyMap<string, string> = new Map([
+  ["CompletedMultipartUpload", "CompleteMultipartUpload"],
+  ["MultipartUpload", "CompleteMultipartUpload"],
+]);
+
 function named(found: XmlElement, root: string): XmlElement {
-  if (found.name !== root) throw new FormatError(`The document's root must be ${root}.`);
+  const name = ROOT_OF_ALIAS.get(found.name) ?? found.name;
+  if (name !== root) throw new FormatError(`The document's root must be ${root}.`);
   return found;
 }
 

@@ -125,6 +125,16 @@ test("a wrong list of parts is refused, and the upload can be completed afterwar
   expect(await code([{ number: 2, etag: two }])).toEqual([200, undefined]);
 });
 
+test.each(["CompletedMultipartUpload", "MultipartUpload"])("an SDK may name the list of parts %s", async (root) => {
+  const path = `/bucket/${root}`;
+  const id = await beginUpload(s3, path);
+  const etag = (await upload(path, id, 1, "content")).headers.get("etag") ?? "";
+  const body = completeDocument([{ number: 1, etag }]).replaceAll("CompleteMultipartUpload", root);
+
+  expect((await s3.call("POST", path, { query: `uploadId=${id}`, body })).status).toBe(200);
+  expect((await s3.call("GET", path)).text).toBe("content");
+});
+
 test("of concurrent completes and aborts the first decides, and no drive counts as faulty [slow]", async () => {
   for (let round = 0; round < 3; round += 1) {
     const path = `/bucket/raced-${round}`;
