@@ -115,6 +115,9 @@ test("what the table does not name is refused by name, and no secret is repeated
   await refused("rm -r s/bucket", "--force");
   await refused("rb --force s", "--dangerous");
   await refused("cat s/bucket", "ALIAS/BUCKET/KEY");
+  await refused("cat typo/bucket/key", "typo/bucket/key: there is no such alias or file");
+  await refused("cat /", "/ is a folder");
+  await refused("admin cluster iam import s typo.zip", "typo.zip does not exist");
   await refused("pipe s/bucket", "ALIAS/BUCKET/KEY");
 
   for (const line of ["alias set a http://h k -hidden", "alias set a http://k:hidden@h", "ls http://k:hidden@h/b"]) {

@@ -152,8 +152,11 @@ export async function importBuckets(call: Call): Promise<void> {
 
 async function sendArchive<P extends string>(call: Call, operation: P) {
   const { bucket } = remotePlaceOf(call, call.operand(0));
+  const file = call.operand(1);
+  if ((await statOf(file)) === null) throw new ClientError(`${file} does not exist`);
+
   const pieces: Buffer[] = [];
-  for await (const piece of readPieces(call.operand(1))) pieces.push(Buffer.from(piece));
+  for await (const piece of readPieces(file)) pieces.push(Buffer.from(piece));
 
   return parsed<`PUT ${P}`>(await new AdminApi(call).send("PUT", operation, { bucket }, Buffer.concat(pieces)));
 }

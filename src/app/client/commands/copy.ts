@@ -144,6 +144,10 @@ export async function cat(call: Call): Promise<void> {
   for (const operand of call.operands) {
     const place = asAsked(call, placeOf(call, operand));
     if (place.kind === "local") {
+      const found = await statOf(place.path);
+      if (found === null) throw new ClientError(`${operand}: there is no such alias or file`);
+      if (found.isDirectory()) throw new ClientError(`${operand} is a folder`);
+
       for await (const piece of readPieces(place.path)) await call.shell.write(piece);
       continue;
     }
