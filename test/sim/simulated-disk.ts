@@ -656,7 +656,7 @@ export class SimulatedDisk implements SharedDisk {
     const { files, names } = this.locate(path);
     switch (s.op) {
       case Op.stat:
-        if (path.endsWith("/.") && !files.find(names).isDirectory) throw new FsError(Errno.ENOTDIR);
+        if (/\/\.?$/.test(path) && !files.find(names).isDirectory) throw new FsError(Errno.ENOTDIR);
         return statInto(files, files.find(names), s.a[1] as Uint8Array | number);
       case Op.statvfs:
         return statvfsInto(files, s.a[1] as Uint8Array);
