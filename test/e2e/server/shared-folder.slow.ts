@@ -1,6 +1,6 @@
 /** A server on one folder that operators and other programs change too. */
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, rmdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { texts } from "../../support/server.ts";
@@ -41,4 +41,25 @@ test.each(["tmp", "tmp/.trash"])("uploads and deletes work after .minio.sys/%s i
   await using second = await ServerProcess.start({ cwd, endpoints: ["data"] });
   expect(texts((await second.client.get("/photos")).text, "Key")).toEqual(["new"]);
   expect((await second.client.get("/photos/new")).bytes.toString()).toBe(large);
+});
+
+test.each([1, 4])("a bucket behind a symbolic link lists its older objects on %d drives", async (count) => {
+  const cwd = mkdtempSync(join(root, "store-"));
+  const endpoints = ["d1", "d2", "d3", "d4"].slice(0, count);
+  const options = { cwd, endpoints, flags: ["--allow-root-drive"] };
+  await using first = await ServerProcess.start(options);
+  await first.client.put("/photos", "");
+  await first.client.put("/photos/old", "text");
+  await first.stop();
+
+  for (const drive of endpoints) {
+    renameSync(`${cwd}/${drive}/photos`, `${cwd}/${drive}-photos`);
+    symlinkSync(`${cwd}/${drive}-photos`, `${cwd}/${drive}/photos`);
+    rmSync(`${cwd}/${drive}/.minio.sys/tmp`, { recursive: true }); // as MinIO does
+  }
+
+  await using second = await ServerProcess.start(options);
+  await second.until(({ event }) => event === "drive comparison finished");
+  await second.client.put("/photos/new", "text");
+  expect(texts((await second.client.get("/photos")).text, "Key")).toEqual(["new", "old"]);
 });

@@ -1,4 +1,4 @@
-/** Notices that a bucket's folder was put back from a backup, or changed by hand, while the server was stopped. */
+/** Notices bucket folders that the key index does not describe: restored, changed by hand, or behind a symbolic link. */
 import { step } from "#base/sys/disk.ts";
 import { parseStat, STAT_BYTES } from "#base/sys/disk-queries.ts";
 import { isBucketDirectory } from "../drive/paths.ts";
@@ -32,4 +32,16 @@ export async function bucketFoldersHash(files: DriveFiles): Promise<string | nul
     }
   }
   return hash.toString(16);
+}
+
+/**
+ * Returns the names in the drive's root that may be symbolic links to buckets, or no names if the root cannot be read.
+ * Requests follow such a link, but the index build does not, because the link can lead to any other program's files.
+ */
+export async function linkedBuckets(files: DriveFiles): Promise<Set<string>> {
+  const entries = await files.readDirectory(files.root);
+  if (!entries.ok) return new Set();
+
+  const links = entries.value.filter(({ name, isDirectory }) => !isDirectory && isBucketDirectory(name));
+  return new Set(links.map(({ name }) => name));
 }
