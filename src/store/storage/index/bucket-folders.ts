@@ -1,4 +1,4 @@
-/** Notices bucket folders that the key index does not describe: restored, changed by hand, or behind a symbolic link. */
+/** Finds bucket folders that the key index does not describe, because they were changed by hand or are links. */
 import { step } from "#base/sys/disk.ts";
 import { parseStat, STAT_BYTES } from "#base/sys/disk-queries.ts";
 import { isBucketDirectory } from "../drive/paths.ts";
