@@ -565,6 +565,20 @@ export const SUITES: readonly Suite[] = [
     ...compatScripts([...CLIENTS, "arrow"]),
   },
   {
+    name: "applications",
+    tier: "nightly",
+    minutes: 95,
+    purpose: "five real applications on one folder, from MinIO through kills and a full disk, and back",
+    ...applications(1),
+  },
+  {
+    name: "applications-cluster",
+    tier: "nightly",
+    minutes: 95,
+    purpose: "the suite `applications` on four nodes",
+    ...applications(4),
+  },
+  {
     name: "minio-java",
     tier: "nightly",
     minutes: 1,
@@ -697,7 +711,7 @@ function realCluster(names: readonly string[], variables: Variables = {}): Recip
 function compatScripts(names: readonly string[], variables: Variables = {}): Recipe {
   const scripts = names.map((name) => (name === "deb" || name === "rpm" ? "service" : name));
   return {
-    files: glob(...scripts.map((script) => `compat/**/${script}{.sh,.mjs,-suite.py}`)),
+    files: glob(...scripts.map((script) => `compat/**/${script}{.sh,.mjs,-suite.py}`), "!compat/applications/*"),
     programs: ["release"],
     variables: { ONLY: names.join(" "), ...variables },
     command: "test/compat/run.sh $ONLY",
@@ -713,6 +727,17 @@ function minioScript(script: string, cases = ""): Recipe {
     variables: { ONLY: cases },
     wrapper: "scripts/with-clients.sh",
     command: `python3 test/compat/${script} $ONLY`,
+  };
+}
+
+/** The private mount namespace keeps an interrupted run from leaving its file systems mounted. */
+function applications(nodes: number): Recipe {
+  return {
+    files: glob("compat/applications/applications.slow.ts"),
+    needs: ["root", "loop devices", "minio", "mc", "applications"],
+    programs: ["release"],
+    variables: { NODES: String(nodes), MINUTES: "90" },
+    wrapper: "unshare --mount",
   };
 }
 

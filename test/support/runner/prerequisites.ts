@@ -2,6 +2,8 @@
 
 /** Each shell command succeeds if the machine has the prerequisite. */
 const PROBES = {
+  applications: `PATH=\${SHERD_COMPAT_DIR:-\${XDG_CACHE_HOME:-$HOME/.cache}/sherd-compat}/applications/bin:$PATH &&
+    hash restic rclone litestream sqlite3 docker-registry skopeo curl rsync && python -c "import deltalake"`,
   chromium: 'command -v "${CHROMIUM:-chromium}"',
   docker: "docker info && docker compose version",
   exfat: "command -v mkfs.exfat && command -v mount.exfat-fuse",

@@ -62,6 +62,11 @@ const EXCEPTIONS: readonly Exception[] = [
     rules: ["sleep", "elapsed time"],
     reason: "faults last a given time, and recovery is timed",
   },
+  {
+    path: "test/compat/applications/",
+    rules: ["sleep", "elapsed time"],
+    reason: "the run lasts a given time, but no duration is asserted",
+  },
   { path: "test/support/runner/", rules: ["sleep", "elapsed time"], reason: "it shows progress and stops hung suites" },
   { path: "test/fuzz/fuzz.ts", rules: ["elapsed time"], reason: "the suite `fuzz-long` has a time budget" },
   {

@@ -12,6 +12,7 @@ const OTHER_TESTS = glob("**/{main.ts,*_test.go,*-test.c,*-fuzz.c,*.sh,*.py,*.mj
 /** A script counts as a test unless the script is listed here. Other scripts call or import these. */
 const HELPER_SCRIPTS = glob(
   "compat/{api-server,install,kubernetes-node,run,server,set-ups,suite}.sh",
+  "compat/applications/*.{sh,py}",
   "compat/{chart,odd_settings,takeover-check}.py",
   "compat/clients/suite.mjs",
   "compat/s3-tests/transport.py",

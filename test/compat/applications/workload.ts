@@ -1,0 +1,85 @@
+/** Workload keeps the applications writing and verifying, and reports each failure that no outage explains. */
+import { waitFor } from "../../support/wait-for.ts";
+import type { Application } from "./application.ts";
+import type { StoreNode } from "./store.ts";
+
+/** The longest pause between an application's rounds. The pauses leave CPU time for four nodes on two cores. */
+const PAUSE_MS_MAX = 40_000;
+
+export class Workload implements AsyncDisposable {
+  /** The number of commands that have failed during an outage. */
+  excusedFailures = 0;
+  /** The URLs of the nodes that may fail requests now. */
+  private unavailable: readonly string[] = [];
+  /** The applications whose current round overlaps an outage. */
+  private readonly excused = new Set<Application>();
+  private wakeUp = Promise.withResolvers<void>();
+  private isStopped = false;
+  private readonly loops: Promise<unknown>;
+
+  constructor(
+    readonly applications: readonly Application[],
+    private readonly report: (problem: string) => void,
+  ) {
+    this.loops = Promise.all(applications.map((application) => this.loop(application)));
+  }
+
+  /** Runs `work`, during which the clients of `nodes` may fail. The clients of other nodes must not fail. */
+  async duringOutage(nodes: readonly StoreNode[], work: () => Promise<void>): Promise<void> {
+    this.unavailable = nodes.map(({ url }) => url);
+    for (const application of this.applications) {
+      if (!this.isServed(application)) this.excused.add(application);
+    }
+
+    await work();
+    this.unavailable = [];
+  }
+
+  /** Waits until every application whose node is available has completed another write. */
+  async untilAllHaveWritten(): Promise<void> {
+    const served = this.applications.filter((application) => this.isServed(application));
+    const waits = served.map((application) => {
+      const before = application.writes;
+      return waitFor(`a write of ${application.name}`, () => application.writes > before);
+    });
+
+    this.endPauses();
+    await Promise.all(waits);
+  }
+
+  /** Makes every pausing application start its next round. */
+  endPauses(): void {
+    this.wakeUp.resolve();
+    this.wakeUp = Promise.withResolvers();
+  }
+
+  /** Waits for the running rounds, and starts no new rounds. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.isStopped = true;
+    this.wakeUp.resolve();
+    await this.loops;
+  }
+
+  private isServed({ endpoint }: Application): boolean {
+    return !this.unavailable.includes(endpoint);
+  }
+
+  private async loop(application: Application): Promise<void> {
+    let mustVerifyFirst = true;
+
+    while (!this.isStopped) {
+      if (this.isServed(application)) this.excused.delete(application);
+
+      // After an outage, the next write could replace damaged data before any check has seen the damage.
+      let failure: string | null = mustVerifyFirst ? await application.run("verify") : null;
+      failure ??= await application.run("write");
+      failure ??= await application.run("verify");
+
+      if (failure !== null && this.excused.has(application)) this.excusedFailures++;
+      else if (failure !== null) this.report(failure);
+
+      await Promise.race([Bun.sleep(Math.random() * PAUSE_MS_MAX), this.wakeUp.promise]);
+      mustVerifyFirst = this.excused.has(application);
+    }
+  }
+}
