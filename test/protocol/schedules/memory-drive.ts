@@ -85,7 +85,8 @@ export class MemoryDrive {
       this.record(() => absorb?.({ sequence: 0 }, {}));
       return Promise.resolve(null);
     };
-    const log = { failure: null, append, appendUrgent: append, settle: () => undefined };
+    const settleDurably = (sequences: readonly number[]): Promise<null> => append({ type: "settle", sequences });
+    const log = { failure: null, append, appendUrgent: append, settle: () => undefined, settleDurably };
     const files = {
       sourceDirectories: () => [],
       discardDirectory: () => Promise.resolve(good(undefined)),
