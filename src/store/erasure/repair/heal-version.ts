@@ -210,7 +210,7 @@ async function targetAt(
   const stamp = reading.states[position]?.stamp ?? (await stampOfReplaced(set, reading.key, position));
   if (drive === null || stamp === null) return null;
 
-  const lacking = await lackingVersions(set, reading, position, how);
+  const lacking = await lackingVersions(set, reading, { position, how }, dataState);
   const removed = set.hints?.removed(position, reading.key) ?? null;
   const gone = goneVersions(reading, position, { removed, rebuilding: set.rebuilding });
 
@@ -289,8 +289,8 @@ async function stampOfReplaced(set: ErasureSet, key: ObjectPath, position: numbe
 export async function lackingVersions(
   set: ErasureSet,
   reading: KeyReading,
-  position: number,
-  how: HealOptions,
+  { position, how }: { position: number; how: HealOptions },
+  checkData: typeof dataState,
 ): Promise<MergedVersion[]> {
   const lacking: MergedVersion[] = [];
   const isSuspect = how.suspects?.includes(position) ?? true;
@@ -298,7 +298,7 @@ export async function lackingVersions(
     if (!version.holders.includes(position)) {
       lacking.push(version);
     } else if (isSuspect && !version.header.isDeleteMarker) {
-      const state = await dataState(set, reading, version, { position, how });
+      const state = await checkData(set, reading, version, { position, how });
       if (state !== "ok") lacking.push(version);
     }
   }

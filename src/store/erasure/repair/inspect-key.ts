@@ -11,6 +11,7 @@ import type { KeyReading } from "../protocol/reconcile-key.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { type HealOptions, lackingVersions } from "./heal-version.ts";
+import { inspectData } from "./inspect-data.ts";
 
 /** Long enough for a write to end, and for its hints to be replayed after the restart of a node. */
 const RECENT_MS = 10 * 60_000;
@@ -33,14 +34,14 @@ export interface KeyCondition {
 
 /** Reads the key from every drive and checks its shards as `how` specifies. Throws QuorumError. */
 export async function inspectKey(set: ErasureSet, key: ObjectPath, how: HealOptions): Promise<KeyCondition> {
-  using _pin = new ReadPin([set], key); // an overwrite must not remove what is being inspected
+  using _pin = new ReadPin([set], key); // an overwrite must not remove the local shards that are being inspected
   const reading = await readKeyWaitingForAll(set, key);
 
   const lacking: number[] = [];
   const late: number[] = [];
   for (const [position, drive] of set.drives.entries()) {
     if (drive === null || reading.states[position] === undefined) continue;
-    const versions = await lackingVersions(set, reading, position, how);
+    const versions = await lackingVersions(set, reading, { position, how }, inspectData);
     if (versions.length === 0) continue;
 
     lacking.push(position);

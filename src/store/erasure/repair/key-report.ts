@@ -19,7 +19,8 @@ import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { placeOf, type SetsOfKeys } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
-import { dataState, type HealOptions } from "./heal-version.ts";
+import type { HealOptions } from "./heal-version.ts";
+import { inspectData } from "./inspect-data.ts";
 
 /** The newest versions that are reported in detail. */
 const VERSIONS_MAX = 100;
@@ -116,7 +117,7 @@ async function copyOn(found: Found, position: number, name: string, header: XlVe
 
   const body = decodeVersion(own.body);
   const metas = found.metas.map((one) => (typeof one === "string" ? null : one));
-  const data = await dataState(set, { key, metas }, own, { position, how });
+  const data = await inspectData(set, { key, metas }, own, { position, how });
   const shard = body.type === VERSION_TYPE.object ? body.erasureIndex : null;
   if (data !== "ok") return { state: `${data}-shard`, shard };
   return { state: own.header.signature === header.signature ? "ok" : "outdated", shard };

@@ -9,7 +9,8 @@ import type { KeyReading } from "../protocol/reconcile-key.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline, versionReadQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
-import { dataState, type HealOptions } from "./heal-version.ts";
+import type { HealOptions } from "./heal-version.ts";
+import { inspectData } from "./inspect-data.ts";
 
 /** "missing": the drive lacks the version, its last metadata, or a file of it. "corrupt": what it has is damaged. */
 export type CopyState = "ok" | "missing" | "corrupt" | "offline" | "unknown";
@@ -36,7 +37,7 @@ export async function versionCopies(set: ErasureSet, key: ObjectPath, how: HealO
 
     const states: CopyState[] = [];
     for (const position of set.positions) {
-      if (holders.includes(position)) states.push(await dataState(set, reading, version, { position, how }));
+      if (holders.includes(position)) states.push(await inspectData(set, reading, version, { position, how }));
       else states.push(lackOf(set, reading, position));
     }
 
