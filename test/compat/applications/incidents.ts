@@ -90,8 +90,9 @@ async function fillOne(store: Store, workload: Workload): Promise<void> {
 
 /** Also restarts the store while the disks are full, because that is an operator's usual first reaction. */
 async function fillAll(store: Store, workload: Workload): Promise<void> {
+  await workload.duringOutage(store.nodes, () => keepFull(store, store.nodes), "writes");
+
   await workload.duringOutage(store.nodes, async () => {
-    await keepFull(store, store.nodes);
     await store.stop();
     await store.start();
 

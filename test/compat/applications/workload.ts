@@ -6,13 +6,17 @@ import type { StoreNode } from "./store.ts";
 /** The longest pause between an application's rounds. The pauses leave CPU time for four nodes on two cores. */
 const PAUSE_MS_MAX = 40_000;
 
+/** The requests that may fail during an outage. */
+type Failing = "writes" | "all";
+
 export class Workload implements AsyncDisposable {
   /** The number of commands that have failed during an outage. */
   excusedFailures = 0;
   /** The URLs of the nodes that may fail requests now. */
   private unavailable: readonly string[] = [];
-  /** The applications whose current round overlaps an outage. */
-  private readonly excused = new Set<Application>();
+  private failing: Failing = "all";
+  /** The applications whose current round overlaps an outage, with the requests that may fail in that round. */
+  private readonly excused = new Map<Application, Failing>();
   private wakeUp = Promise.withResolvers<void>();
   private isStopped = false;
   private readonly loops: Promise<unknown>;
@@ -25,10 +29,11 @@ export class Workload implements AsyncDisposable {
   }
 
   /** Runs `work`, during which the clients of `nodes` may fail. The clients of other nodes must not fail. */
-  async duringOutage(nodes: readonly StoreNode[], work: () => Promise<void>): Promise<void> {
+  async duringOutage(nodes: readonly StoreNode[], work: () => Promise<void>, failing: Failing = "all"): Promise<void> {
     this.unavailable = nodes.map(({ url }) => url);
+    this.failing = failing;
     for (const application of this.applications) {
-      if (!this.isServed(application)) this.excused.add(application);
+      if (!this.isServed(application)) this.excused.set(application, failing);
     }
 
     await work();
@@ -69,17 +74,27 @@ export class Workload implements AsyncDisposable {
 
     while (!this.isStopped) {
       if (this.isServed(application)) this.excused.delete(application);
+      else this.excused.set(application, this.failing);
 
       // After an outage, the next write could replace damaged data before any check has seen the damage.
-      let failure: string | null = mustVerifyFirst ? await application.run("verify") : null;
-      failure ??= await application.run("write");
-      failure ??= await application.run("verify");
-
-      if (failure !== null && this.excused.has(application)) this.excusedFailures++;
-      else if (failure !== null) this.report(failure);
+      const mayWrite = !mustVerifyFirst || (await this.succeeds(application, "verify"));
+      const hasWritten = mayWrite && (await this.succeeds(application, "write"));
+      if (hasWritten) await this.succeeds(application, "verify");
 
       await Promise.race([Bun.sleep(Math.random() * PAUSE_MS_MAX), this.wakeUp.promise]);
       mustVerifyFirst = this.excused.has(application);
     }
+  }
+
+  /** Runs a command, and reports a failure unless an outage explains the failure. */
+  private async succeeds(application: Application, command: "write" | "verify"): Promise<boolean> {
+    const failure = await application.run(command);
+    if (failure === null) return true;
+
+    const failing = this.excused.get(application);
+    const isExcused = failing === "all" || (failing === "writes" && command === "write");
+    if (isExcused) this.excusedFailures++;
+    else this.report(failure);
+    return false;
   }
 }
