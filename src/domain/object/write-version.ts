@@ -99,7 +99,7 @@ export class VersionWrite {
         reads: requested,
         isPlainRemoval:
           isPlainRemoval && !hasVersionChecks(by.permit) && !hooks.rewritesRemovals(this.currentBucket(), key),
-        isVersioned: this.currentBucket().versioning.status !== "",
+        isVersioned: this.isVersioned(),
         signal: by.signal,
         decide: decideLocked,
       }),
@@ -110,7 +110,13 @@ export class VersionWrite {
   async complete({ reads, decide, ...upload }: Omit<CompleteRequest, "signal">): Promise<CommittedChange> {
     const { signal } = this.target.by;
     const change = await this.run<[Staged]>(reads, decide, (requested, decideLocked) =>
-      this.ctx.store.completeUpload({ ...upload, reads: requested, signal, decide: decideLocked }),
+      this.ctx.store.completeUpload({
+        ...upload,
+        reads: requested,
+        isVersioned: this.isVersioned(),
+        signal,
+        decide: decideLocked,
+      }),
     );
     return present(change, "a completed upload");
   }
@@ -190,6 +196,10 @@ export class VersionWrite {
         ? { kind: "delete-version", versionId: present(decided.versionIds[0], "a version to remove") }
         : decided;
     return this.ctx.hooks.beforeCommit({ bucket, key, by, origin, cause, change, versionOf });
+  }
+
+  private isVersioned(): boolean {
+    return this.currentBucket().versioning.status !== "";
   }
 
   private currentBucket(): Bucket {

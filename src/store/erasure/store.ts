@@ -208,7 +208,7 @@ export interface CommitRequest {
   readonly signal: Cancellation;
 }
 
-export interface CompleteRequest extends Pick<CommitRequest, "reads" | "signal"> {
+export interface CompleteRequest extends Pick<CommitRequest, "reads" | "isVersioned" | "signal"> {
   readonly ref: UploadRef;
   /** The id of the version that `decide` puts. */
   readonly versionId: string;

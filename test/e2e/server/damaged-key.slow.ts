@@ -4,7 +4,14 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { STATUS_SUMMARY } from "#base/observe/status/status-summary.ts";
-import { enableVersioning, type S3Server, startServer } from "../../support/server.ts";
+import {
+  type Answer,
+  beginUpload,
+  completeDocument,
+  enableVersioning,
+  type S3Server,
+  startServer,
+} from "../../support/server.ts";
 import { shardFilesIn } from "../../support/shard-files.ts";
 import { sha256 } from "../../support/signer.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -34,14 +41,34 @@ function damageKey(s3: S3Server, bucket: string, drives: readonly string[]): voi
   }
 }
 
-async function damageAndOverwrite(s3: S3Server, drives: readonly string[]): Promise<void> {
+/** The ways to store the content "new" under a path. */
+const WRITES = {
+  put: (s3: S3Server, path: string) => s3.call("PUT", path, { body: "new" }),
+  copy: copyFromOtherKey,
+  multipart: uploadInParts,
+};
+
+async function copyFromOtherKey(s3: S3Server, path: string): Promise<Answer> {
+  await s3.call("PUT", "/plain/source", { body: "new" });
+  return await s3.call("PUT", path, { headers: { "x-amz-copy-source": "/plain/source" } });
+}
+
+async function uploadInParts(s3: S3Server, path: string, headers: Record<string, string> = {}): Promise<Answer> {
+  const query = `uploadId=${await beginUpload(s3, path)}`;
+  const part = await s3.call("PUT", path, { query: `partNumber=1&${query}`, body: "new" });
+
+  const body = completeDocument([{ number: 1, etag: part.headers.get("etag") ?? "" }]);
+  return await s3.call("POST", path, { query, body, headers });
+}
+
+async function damageAndOverwrite(s3: S3Server, drives: readonly string[], write: keyof typeof WRITES): Promise<void> {
   await s3.halt(); // applies the commit log
   await s3.restart();
 
   for (const bucket of BUCKETS) {
     damageKey(s3, bucket, drives);
 
-    expect((await s3.call("PUT", `/${bucket}/key`, { body: "new" })).status).toBe(200);
+    expect((await WRITES[write](s3, `/${bucket}/key`)).code).toBeUndefined();
     expect((await s3.call("GET", `/${bucket}/key`)).text).toBe("new");
   }
 }
@@ -53,16 +80,20 @@ async function problemsOf(s3: S3Server): Promise<string> {
 }
 
 test.each([
-  ["./d1", ["d1"]],
-  ["./d{1...4}", ["d1", "d2", "d3"]],
-  ["./d{1...4}", ["d1", "d2", "d3", "d4"]],
-])("on %s with damage on %p, older versions go into quarantine and are reported", async (endpoints, drives) => {
+  ["put", "./d1", ["d1"]],
+  ["put", "./d{1...4}", ["d1", "d2", "d3"]],
+  ["put", "./d{1...4}", ["d1", "d2", "d3", "d4"]],
+  ["copy", "./d1", ["d1"]],
+  ["multipart", "./d1", ["d1"]],
+  ["multipart", "./d{1...4}", ["d1", "d2", "d3"]],
+  ["multipart", "./d{1...4}", ["d1", "d2", "d3", "d4"]],
+] as const)("a %s on %s with damage on %p quarantines and reports older versions", async (write, endpoints, drives) => {
   const s3 = await startServer({}, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), endpoints);
   await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
   await writeKeys(s3);
   const shard = readFileSync(shardFilesIn(join(s3.root, "d1/locked/key"))[0] ?? "");
 
-  await damageAndOverwrite(s3, drives);
+  await damageAndOverwrite(s3, drives, write);
   await s3.restart();
 
   // The unversioned object was overwritten as the client asked, so only three buckets have remains.
@@ -73,15 +104,31 @@ test.each([
   expect(await problemsOf(s3)).toContain("The quarantine holds the remains of 3 object versions");
 });
 
-test("older versions that the other drives still have are healed instead", async () => {
-  const s3 = await startServer({}, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), "./d{1...4}");
+test("a conditional multipart upload leaves a damaged key alone, because its condition cannot be checked", async () => {
+  const s3 = await startServer({}, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), "./d1");
   await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
-  const query = `versionId=${await writeKeys(s3)}`;
+  await writeKeys(s3);
+  await s3.halt();
+  await s3.restart();
+  damageKey(s3, "plain", ["d1"]);
 
-  await damageAndOverwrite(s3, ["d1", "d2"]);
-  await waitFor("the old version", async () => (await s3.call("GET", "/versioned/key", { query })).text === OLD);
-  expect(await problemsOf(s3)).not.toContain("quarantine");
+  expect((await uploadInParts(s3, "/plain/key", { "if-none-match": "*" })).code).toBeDefined();
+  expect(shardFilesIn(join(s3.root, "d1/plain/key"))).toHaveLength(1);
+  expect((await s3.call("GET", "/plain/key")).status).toBe(503);
 });
+
+test.each(["put", "multipart"] as const)(
+  "a %s lets the other drives heal the versions that they have",
+  async (write) => {
+    const s3 = await startServer({}, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), "./d{1...4}");
+    await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
+    const query = `versionId=${await writeKeys(s3)}`;
+
+    await damageAndOverwrite(s3, ["d1", "d2"], write);
+    await waitFor("the old version", async () => (await s3.call("GET", "/versioned/key", { query })).text === OLD);
+    expect(await problemsOf(s3)).not.toContain("quarantine");
+  },
+);
 
 test.each([
   ["DELETE", "./d1", ["d1"]],

@@ -32,6 +32,7 @@ import { commitChange } from "../protocol/commit-version.ts";
 import { Contention } from "../protocol/contention.ts";
 import { inPool } from "../read/key-locator.ts";
 import { type PlacedVersion, placeOf, storedVersion } from "../read/locate.ts";
+import { isCorruptMetaError, isUnrecoverable } from "../repair/clear-damage.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
 import {
   agreedParts,
@@ -444,17 +445,41 @@ export class Uploads {
    * the upload's lock.
    */
   private async commitParts(request: CompleteRequest, place: UploadLocation): Promise<Committed | null> {
-    const { ref, versionId, reads, signal } = request;
+    if (request.reads !== "none") return await this.commitReading(request, place, request.reads);
+
+    try {
+      return await this.commitReading(request, place, "latest");
+    } catch (error) {
+      if (!isCorruptMetaError(error)) throw error;
+
+      const object = await placeOf(this.pools, request.ref.bucket, request.ref.key);
+      if (!(await isUnrecoverable(this.pools.setsOf(object), object))) throw error;
+
+      // The read only looks for an earlier Complete, whose version would be lost too. Without the read, the upload
+      // replaces the damaged xl.meta as a PUT does, so that a large object can be restored from a backup (ADR 0018).
+      return await this.commitReading(request, place, "none");
+    }
+  }
+
+  /** Makes one attempt of `commitParts`, which reads the key as `reads` specifies. */
+  private async commitReading(
+    request: CompleteRequest,
+    place: UploadLocation,
+    reads: CompleteRequest["reads"],
+  ): Promise<Committed | null> {
+    const { ref, versionId, isVersioned = false, signal } = request;
     await using staged = await stageUpload(place, request.parts);
+
     return await this.pools.commit({
       bucket: ref.bucket,
       key: ref.key,
-      reads: reads === "none" ? "latest" : reads,
+      reads,
+      isVersioned,
       signal,
       decide(current, versionOf) {
         // Re-encoded parts stay in the upload, so the drives would not stop a second Complete on another node.
         if (isCodingOf(versionOf(versionId)?.dataDir ?? "", place.dataDir)) return null;
-        return request.decide(reads === "none" ? null : current, versionOf, staged);
+        return request.decide(request.reads === "none" ? null : current, versionOf, staged);
       },
     });
   }
