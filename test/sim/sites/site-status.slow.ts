@@ -1,4 +1,4 @@
-/** What `sherd status` says about sites that are being set up, or that have lost versions. */
+/** What `sherd status` says about sites that are being set up, have lost versions, or have a slow node. */
 import { expect, test } from "bun:test";
 import { STATUS_SUMMARY, type StatusSummary } from "#base/observe/status/status-summary.ts";
 import type { Deployment } from "./deployment.ts";
@@ -59,5 +59,22 @@ test.each(["stays without the bucket", "goes down"])("a new site is being set up
   await world.time.pass(COMPARED_MS);
   expect(await problemsOf(a)).toContain("is offline");
   expect(world.log().join()).toContain("replication target offline");
+  world.end();
+});
+
+test.each([
+  ["returns errors", false, ["failing"]],
+  ["is on a node with late heartbeats", true, []],
+])("the status blames a drive that %s only if the drive is at fault", async (_, isUnresponsive, expected) => {
+  const world = new World();
+  const site = await world.addWithBucket("a");
+  await world.time.pass(COMPARED_MS);
+
+  // This is how a RemoteDrive shows both cases.
+  const drive = site.cluster.store(1).pools.activeSets[0]?.drives[1];
+  Object.defineProperties(drive, { state: { value: "suspect" }, isUnresponsive: { value: isUnresponsive } });
+
+  const { drives } = await summaryOf(site);
+  expect(drives.map(({ state }): string => state)).toEqual(expected);
   world.end();
 });

@@ -209,7 +209,8 @@ function troubledDrives(
       if (!isOnline(drive)) return "offline";
       if (hasDamagedLog === true) return "damaged-log";
       if (healing?.isRebuilt === true || set.rebuilding.has(position)) return "rebuilding";
-      if (drive?.state === "suspect") return "failing";
+      // A busy node's drives are also "suspect" after two late heartbeats. If the node stays silent, it is unreachable.
+      if (drive?.state === "suspect" && drive.isUnresponsive !== true) return "failing";
       if (known.spaces[position]?.freeBytes === 0) return "full";
       return healing === undefined ? null : "catching-up";
     };
