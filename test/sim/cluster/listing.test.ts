@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import type { ManagedSet } from "#store/heal/drives/managed-set.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
+import { rejectionOf } from "../rejection-of.ts";
 import { listRequest, NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -67,4 +68,13 @@ test("versions are listed while one drive has missed a removal, another a write,
   const { pools, sets } = all.store(3);
   expect(sets[0]?.hintStore.behind({ bucket: "bucket", path: "k" })).toEqual(new Set([1]));
   expect(await all.time.finish(pools.readAllVersions("bucket", "k"))).toHaveLength(1);
+});
+
+test("a listing without a quorum says that drives are offline", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, FOUR);
+  for (const number of [2, 3, 4]) all.node(number).kill();
+
+  const { pools } = all.store(1);
+  const listings: (() => Promise<unknown>)[] = [() => pools.list(listRequest({})), () => pools.listBuckets()];
+  for (const list of listings) expect(String(await rejectionOf(all.time.finish(list())))).toContain("offline");
 });

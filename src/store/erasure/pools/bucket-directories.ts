@@ -6,7 +6,7 @@
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Drive, DriveOutcome } from "#store/storage/drive/drive.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { queryDrives } from "../set/query-drives.ts";
+import { queryDrives, WHY_TOO_FEW } from "../set/query-drives.ts";
 import { isOnline, readQuorum } from "../set/quorum.ts";
 
 /** The buckets, sorted by name. Throws QuorumError if no set has a read quorum. */
@@ -47,10 +47,8 @@ async function queryOneSet<T>(
     most = Math.max(most, responses.length);
   }
 
-  throw new QuorumError("ReadQuorum", `${most} of ${needed} needed drives list the buckets`, {
-    responses: most,
-    needed,
-  });
+  const explanation = `${most} of ${needed} needed drives list the buckets: ${WHY_TOO_FEW}`;
+  throw new QuorumError("ReadQuorum", explanation, { responses: most, needed });
 }
 
 function usableDrives({ drives, rebuilding }: ErasureSet): number {

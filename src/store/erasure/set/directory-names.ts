@@ -7,7 +7,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { type Drive, type DriveOutcome, type NamePage, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
 import { DriveListing, PAGE_NAMES } from "#store/storage/drive/name-pages.ts";
 import type { ErasureSet } from "./erasure-set.ts";
-import { listersOf, pollDrives, queryDrives } from "./query-drives.ts";
+import { listersOf, pollDrives, queryDrives, WHY_TOO_FEW } from "./query-drives.ts";
 import { readQuorum } from "./quorum.ts";
 
 const PAGE_NAMES_MIN = 50;
@@ -102,7 +102,7 @@ function askQuorums(sets: readonly ErasureSet[], folder: ObjectPath): Ask {
 
     const responses = pages.length;
     if (responses >= needed) return pages;
-    const explanation = `${responses} of ${needed} needed drives list ${nameOf(folder)}`;
+    const explanation = `${responses} of ${needed} needed drives list ${nameOf(folder)}: ${WHY_TOO_FEW}`;
     throw new QuorumError("ReadQuorum", explanation, { responses, needed });
   };
   return async (call) => (await Promise.all(sets.map((set) => askSet(set, call)))).flat();

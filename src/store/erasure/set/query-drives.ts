@@ -43,6 +43,9 @@ export function listersOf(set: ErasureSet): number {
   return Math.max(readQuorum(set.size), Math.min(healthy, set.dataShards, majorityOf(set.size)));
 }
 
+/** The reason for a client, if `queryDrives` returns too few responses. */
+export const WHY_TOO_FEW = "the other drives are offline, failing or being rebuilt";
+
 export interface DriveQuery<T, R> {
   /** The number of usable responses that suffices. */
   readonly needed: number;
