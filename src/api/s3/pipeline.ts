@@ -4,6 +4,7 @@
  * too.
  */
 
+import { keyAsOnMinio } from "#base/core/formats/leading-slashes.ts";
 import type { HeaderList } from "#base/http/response.ts";
 import type { HttpExchange, HttpRequest } from "#base/http/server.ts";
 import type { Rejection } from "#base/observe/metrics/request-counters.ts";
@@ -18,7 +19,7 @@ import { rescueContext } from "#domain/object/context/rescue.ts";
 import type { VersionInfo } from "#domain/object/context/types.ts";
 import { type AuthOptions, authenticate, forAnyRegion, type Identity } from "./auth/authenticate.ts";
 import type { Call, PostedForm } from "./call/call.ts";
-import { keyAsOnMinio, withoutLeadingSlashes } from "./call/headers.ts";
+import { withoutLeadingSlashes } from "./call/headers.ts";
 import type { Operation, OperationTarget } from "./call/operation.ts";
 import { isReplicated } from "./call/replica.ts";
 import { type CallDeps, type CallFacts, RequestCall } from "./call/request-call.ts";

@@ -89,18 +89,24 @@ async function* presentPages({ server, bucket }: RemotePath, request: RemoteList
   } while (position !== undefined);
 }
 
-/** Whether any key begins with the prefix. */
-export async function hasKeys(place: RemotePath, prefix: string, scope: RemoteListRequest["scope"]): Promise<boolean> {
-  for await (const { entries } of pagesOf(place, { scope, prefix, keysMax: 1 })) {
+/**
+ * Returns whether any key begins with the prefix. MinIO and sherd treat a listing with a `keysMax` of 1 as a lookup,
+ * which also finds the object `a/` for the prefix `/a/`.
+ */
+export async function hasKeys(place: RemotePath, prefix: string, scope: ListScope, keysMax = 1): Promise<boolean> {
+  for await (const { entries } of pagesOf(place, { scope, prefix, keysMax })) {
     if (entries.length > 0) return true;
   }
   return false;
 }
 
-/** Returns whether a place is a folder. A server and a bucket count as folders without being asked. */
+/** Returns whether a place is a folder that `walk` can list. A server and a bucket count without being asked. */
 export async function isFolder(place: PathOperand): Promise<boolean> {
   if (place.kind === "local") return (await statOf(place.path))?.isDirectory() === true;
-  return place.key === "" || (await hasKeys(place, folderPrefix(place.key), "current"));
+  if (place.key === "") return true;
+
+  // Ask for two keys, to avoid a lookup. A full listing of `/a/` finds nothing, so the folder would seem to be empty.
+  return await hasKeys(place, folderPrefix(place.key), "current", 2);
 }
 
 /** Yields the files or objects below a folder, with keys relative to it. Keys that end with a slash are left out. */

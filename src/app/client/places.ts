@@ -1,5 +1,6 @@
 /** A place is what an operand names: a path of this machine, or ALIAS[/BUCKET[/KEY]]. */
 import { join, resolve } from "node:path";
+import { keyAsOnMinio } from "#base/core/formats/leading-slashes.ts";
 import { findAlias } from "./aliases.ts";
 import { type Call, ClientError } from "./call.ts";
 import { Connection } from "./connection.ts";
@@ -88,12 +89,16 @@ export function isSameServer(a: RemotePath, b: RemotePath): boolean {
   return a.server.alias.url === b.server.alias.url;
 }
 
-/** Whether `inner` is the folder `outer` or lies in it, also under another alias of the same URL. */
+/**
+ * Whether `inner` is the folder `outer` or lies in it, also under another alias of the same URL. The folder `/a/b`
+ * counts as part of `a`, because the server may drop leading slashes.
+ */
 export function isInside(inner: PathOperand, outer: PathOperand): boolean {
   if (inner.kind === "local" || outer.kind === "local") return false;
 
   const pathOf = ({ bucket, key }: RemotePath): string => folderPrefix(bucket) + folderPrefix(key);
-  return isSameServer(inner, outer) && pathOf(inner).startsWith(pathOf(outer));
+  const innerPaths = [pathOf(inner), pathOf({ ...inner, key: keyAsOnMinio(inner.key) })];
+  return isSameServer(inner, outer) && innerPaths.some((path) => path.startsWith(pathOf(outer)));
 }
 
 /** The prefix of the keys in the folder that this key names. */

@@ -241,6 +241,69 @@ test("mirror replaces and removes only when it is told to", async () => {
   expect(await ok("cat s/site/a")).toBe("22");
 });
 
+describe("doubled slashes", () => {
+  /** Creates a bucket with the folder object `a/` and the object `a/x`. */
+  async function createFolder(bucket: string): Promise<void> {
+    await ok(`mb s/${bucket}`);
+    expect((await server.call("PUT", `/${bucket}/a/`, { keys: SIGNER })).status).toBe(200);
+    await ok(`pipe s/${bucket}/a/x`, "stored");
+  }
+
+  test("a source that lists nothing is not taken for an empty folder", async () => {
+    await createFolder("doubled-source");
+    write({ "doubled-backup/x": "backup" });
+
+    for (const folder of ["/a", "/a/", "//a", "/a//", "a//", "/", "//"]) {
+      await refused(`mirror --remove s/doubled-source/${folder} ~/doubled-backup`, "is not a folder");
+      await refused(`cp -r s/doubled-source/${folder} ~/doubled-backup`, "does not exist");
+      await refused(`mv -r s/doubled-source/${folder} ~/doubled-backup`, "does not exist");
+    }
+    expect(read("doubled-backup/x")).toBe("backup");
+  });
+
+  test("mirror replaces an object in a target that lists nothing only with --overwrite", async () => {
+    await createFolder("doubled-target");
+    write({ "doubled-files/x": "local" });
+
+    for (const folder of ["/a", "/a/", "//a", "/a//"]) {
+      await mc(`mirror ~/doubled-files s/doubled-target/${folder}`);
+      expect([folder, await ok("cat s/doubled-target/a/x")]).toEqual([folder, "stored"]);
+    }
+
+    await ok("mirror --overwrite ~/doubled-files s/doubled-target//a");
+    expect(await ok("cat s/doubled-target/a/x")).toBe("local");
+  });
+
+  test("mirror --remove keeps the copies whose leading slashes the target has dropped", async () => {
+    await ok("mb s/doubled-keys s/doubled-copies");
+    for (const key of ["a//-first", "a///x", "a//y//z"]) await ok(`pipe s/doubled-keys/${key}`, key);
+    await ok("pipe s/doubled-copies/extra", "extra");
+
+    for (const flags of ["", "", " --overwrite"]) {
+      await ok(`mirror --remove${flags} s/doubled-keys/a s/doubled-copies`);
+      expect(await keysIn("s/doubled-copies")).toEqual(["-first", "x", "y/z"]);
+    }
+  });
+
+  test("cp copies a file into a folder that lists nothing", async () => {
+    await createFolder("doubled-file");
+    write({ "doubled-single/y": "local" });
+
+    await ok("cp ~/doubled-single/y s/doubled-file//a");
+    expect(await ok("cat s/doubled-file/a/y")).toBe("local");
+  });
+
+  test("a folder is not copied into itself", async () => {
+    await createFolder("doubled-nest");
+
+    for (const command of ["cp -r", "mirror"]) {
+      for (const target of ["/a/b", "//a//b"]) {
+        await refused(`${command} s/doubled-nest/a/ s/doubled-nest/${target}`, "inside of the other");
+      }
+    }
+  });
+});
+
 test("a file that cannot be read stops no other, and is not taken for absent", async () => {
   write({ "holes/a": "1", "holes/z": "1" });
   symlinkSync(join(home, "unmounted"), join(home, "holes/link"));

@@ -484,14 +484,6 @@ export function withoutLeadingSlashes(text: string): string {
   return text.startsWith("/") ? text.replace(/^\/+/, "") : text;
 }
 
-/**
- * Returns the key under which MinIO stores an object. If the text begins with a slash, MinIO also merges repeated
- * slashes inside it: `/a//b` is `a/b`. Other keys are unchanged.
- */
-export function keyAsOnMinio(text: string): string {
-  return text.startsWith("/") ? text.replace(/\/+/g, "/").slice(1) : text;
-}
-
 export interface CopySourceName {
   readonly bucket: string;
   readonly key: string;

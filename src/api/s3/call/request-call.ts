@@ -6,6 +6,7 @@
 import { Digest } from "#base/codec/checksum.ts";
 import type { Codec } from "#base/codec/native.ts";
 import type { Cancellation, Revocable } from "#base/core/cancellation.ts";
+import { keyAsOnMinio } from "#base/core/formats/leading-slashes.ts";
 import type { HeaderList, HttpResponder } from "#base/http/response.ts";
 import type { HttpRequest } from "#base/http/server.ts";
 import type { NamedObjects } from "#base/observe/served-request.ts";
@@ -25,7 +26,6 @@ import { type Check, type PermitDeps, RequestPermit } from "../auth/request-perm
 import { RequestValues } from "../auth/request-values.ts";
 import { type Call, type HeaderValues, type PostedForm, reply } from "./call.ts";
 import { EarlyResponse } from "./early-response.ts";
-import { keyAsOnMinio } from "./headers.ts";
 import type { Operation } from "./operation.ts";
 
 /** Bounds what a client can add to an event. */

@@ -3,7 +3,9 @@
  * signed policy replaces the signature. That request is then authorized like any other. Source: docs/reference/s3.md
  * §2.9.
  */
+
 import { present } from "#base/core/assert.ts";
+import { keyAsOnMinio } from "#base/core/formats/leading-slashes.ts";
 import type { ByteSource } from "#base/core/streams/byte-stream.ts";
 import { HeldSource, readWhole } from "#base/core/streams/read-whole.ts";
 import type { HttpRequest } from "#base/http/server.ts";
@@ -12,15 +14,7 @@ import { authenticateForm } from "../auth/authenticate.ts";
 import { type PostPolicy, parsePostPolicy, requireAllowed } from "../auth/post-policy.ts";
 import { type Call, type PostedForm, type RawBody, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { encryptionHeaders } from "../call/encryption-headers.ts";
-import {
-  checksumHeaders,
-  checkTags,
-  conditionsFrom,
-  encodeTags,
-  keyAsOnMinio,
-  newMetadata,
-  quoted,
-} from "../call/headers.ts";
+import { checksumHeaders, checkTags, conditionsFrom, encodeTags, newMetadata, quoted } from "../call/headers.ts";
 import { declaredChecksum, requestBody } from "../call/request-body.ts";
 import type { CallDeps } from "../call/request-call.ts";
 import { S3_ERRORS } from "../wire/errors.ts";

@@ -8,7 +8,7 @@ import { type FolderLinks, readPieces, statOf } from "#base/sys/user-files.ts";
 import { type Call, ClientError } from "../call.ts";
 import { openObject, upload } from "../content.ts";
 import { Copier, FILES_AT_ONCE, headersOfFlags } from "../copier.ts";
-import { isFolder, pastObject, walk } from "../listing.ts";
+import { hasKeys, isFolder, pastObject, walk } from "../listing.ts";
 import { asAsked, below, folderPrefix, isInside, nameOf, type PathOperand, placeInBucket, placeOf } from "../places.ts";
 import { headOf } from "./list.ts";
 
@@ -86,8 +86,11 @@ export function checkSides(from: PathOperand, to: PathOperand, isRecursive: bool
 
 /** Returns whether the target is a folder, or false for a caller who may write but not list. */
 async function isTargetFolder(target: PathOperand): Promise<boolean> {
+  if (target.kind === "local" || target.key === "") return await isFolder(target);
+
   try {
-    return await isFolder(target);
+    // A target need not be listable. As with `mc`, a file for `/a` goes into the folder `a`.
+    return await hasKeys(target, folderPrefix(target.key), "current");
   } catch (error) {
     if (isRefusal(error, 403)) return false;
     throw error;

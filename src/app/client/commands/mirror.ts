@@ -1,15 +1,18 @@
 /** The command `mirror`. It merges two listings in the order of keys, without holding either listing in memory. */
 import { delayAfter } from "#base/core/backoff.ts";
 import { Glob } from "#base/core/formats/glob.ts";
+import { keyAsOnMinio } from "#base/core/formats/leading-slashes.ts";
 import { Generations } from "#base/core/generations.ts";
 import { compareKeys } from "#base/core/key-order.ts";
 import { forEachLimit } from "#base/core/map-limit.ts";
+import { isRefusal } from "#base/remote/errors.ts";
 import { removeFile, statOf } from "#base/sys/user-files.ts";
 import { type Call, ClientError } from "../call.ts";
 import { Copier, FILES_AT_ONCE } from "../copier.ts";
 import { type Entry, isFolder, walk } from "../listing.ts";
 import { below, folderPrefix, nameOf, type PathOperand, placeOf } from "../places.ts";
 import { checkSides } from "./copy.ts";
+import { headOf } from "./list.ts";
 import { removeAll } from "./remove.ts";
 
 /** The pause between two passes of --watch. It grows while passes fail. */
@@ -104,13 +107,18 @@ class Mirror {
   private async pass(): Promise<number> {
     const { call, from, to } = this;
     const failuresBefore = call.failureCount;
-    const extra: string[] = [];
+    const unmatched: string[] = [];
+    const renamedCopies = new Set<string>();
     let copies = 0;
 
     await forEachLimit(pairsOf(call, from, to), FILES_AT_ONCE, async (pair) => {
       const { key, source, target } = pair;
+      if (source !== undefined && call.has("remove") && mayLoseSlashes(to, key)) {
+        renamedCopies.add(digestOf(keyAsOnMinio(key)));
+      }
+
       if (source === undefined) {
-        if (call.has("remove") && target?.problem === undefined) extra.push(key);
+        if (call.has("remove") && target?.problem === undefined) unmatched.push(key);
       } else if (source.problem !== undefined) {
         await call.leaveOut(key, source.problem);
       } else if (this.needsCopy(pair)) {
@@ -120,6 +128,9 @@ class Mirror {
         call.warnOnce(`${key} has another size at the target, and is not replaced without --overwrite`);
       }
     });
+
+    // The target may list the copy of `/a` as `a`. That copy is not an extra key.
+    const extra = unmatched.filter((key) => !renamedCopies.has(digestOf(key)));
 
     // Both listings were complete. After a failed copy, an extra key may be all that is left of a renamed file.
     if (call.failureCount === failuresBefore) await removeExtra(call, to, extra);
@@ -193,7 +204,32 @@ async function* pairsOf(call: Call, from: PathOperand, to: PathOperand): AsyncGe
     const name = pair.source?.problem !== undefined && call.has("remove") ? `${folderPrefix(key)}*` : key;
     if (excluded.some((glob) => glob.matches(name))) continue;
 
-    yield { ...pair, target: pair.target ?? (await unlistedFile(to, key)) };
+    const lookUp = to.kind === "local" ? unlistedFile : unlistedObject;
+    yield { ...pair, target: pair.target ?? (await lookUp(to, key)) };
+  }
+}
+
+/** Returns whether the copy's key begins with a slash, so that the target may store the copy under another key. */
+function mayLoseSlashes(to: PathOperand, key: string): boolean {
+  return to.kind === "remote" && (folderPrefix(to.key) + key).startsWith("/");
+}
+
+/**
+ * Looks up an object that the listing has missed. A server that drops leading slashes never lists `/a`, but a copy to
+ * `/a` would replace the object `a`.
+ */
+async function unlistedObject(to: PathOperand, key: string): Promise<Entry | undefined> {
+  const place = mayLoseSlashes(to, key) ? below(to, key) : null;
+  if (place?.kind !== "remote") return undefined;
+
+  try {
+    const found = await headOf(place);
+    if (found === null) return undefined;
+    return { key, size: found.size, modTimeMs: found.modTimeMs, etag: found.headers.get("etag") ?? "" };
+  } catch (error) {
+    // A user who may write but not read can still mirror. For a key that is invalid, the copy reports the error.
+    if (isRefusal(error, 403) || isRefusal(error, 400)) return undefined;
+    throw error;
   }
 }
 
@@ -202,8 +238,6 @@ async function* pairsOf(call: Call, from: PathOperand, to: PathOperand): AsyncGe
  * replaced as if it were missing.
  */
 async function unlistedFile(to: PathOperand, key: string): Promise<Entry | undefined> {
-  if (to.kind === "remote") return undefined;
-
   try {
     const found = await statOf(nameOf(below(to, key)));
     return found?.isFile() === true ? { key, size: found.size, modTimeMs: found.mtimeMs } : undefined;
