@@ -22,6 +22,7 @@ function headOf(input: Uint8Array, pieceBytes: number): unknown {
 fuzz("heads of HTTP requests", {
   samples: samplesOf(
     "PUT /b/k?a=b HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\nabc",
+    "\r\nPUT /b/\xc3\xbc?a=\xff HTTP/1.1\r\nHost: h\r\nA: \xfc\r\nContent-Length: 1\r\n\r\n\xfc",
     `GET http://h/b HTTP/1.1\r\nHost: h\r\nConnection: upgrade\r\nUpgrade: x\r\n${"a: b\r\n".repeat(40)}\r\n`,
   ),
   errors: [],

@@ -4,6 +4,7 @@
  * smuggling) is rejected.
  */
 import { HTTPParser, methods } from "node:_http_common";
+import { RequestLineEncoder } from "./request-line.ts";
 import { absoluteTarget, hostOf } from "./request-target.ts";
 
 const HEADERS_MAX = 500;
@@ -13,7 +14,7 @@ const STOP = 2;
 export interface RequestHead {
   readonly kind: "head";
   readonly method: string;
-  /** Path and query as they were sent. */
+  /** Path and query as they were sent, except that non-ASCII bytes are percent-encoded. */
   readonly target: string;
   /** Lower-case name → value, with one character for each byte. The values of repeated headers are joined with ",". */
   readonly headers: ReadonlyMap<string, string>;
@@ -54,6 +55,7 @@ export class HeadParser {
   /** Bytes of an incomplete head that were read. */
   headBytes = 0;
   private readonly parser = new HTTPParser();
+  private readonly requestLine = new RequestLineEncoder();
   private headerCount = 0;
   private headers = new Map<string, string>();
   private target = "";
@@ -68,14 +70,16 @@ export class HeadParser {
     };
   }
 
-  /** Reads the next bytes. Nothing may be pushed after a refusal. */
+  /** Reads the first `usedBytes` of the next bytes. Push the rest again. Nothing may be pushed after a refusal. */
   push(bytes: Uint8Array): HeadOutcome {
     const { parser, headBytesMax } = this;
     if (this.headBytes === 0) parser.initialize(HTTPParser.REQUEST, this, headBytesMax, HTTPParser.kLenientNone);
-    const used = parser.execute(bytes);
+
+    const encoded = this.requestLine.encode(bytes);
+    const used = parser.execute(encoded?.bytes ?? bytes);
     if (typeof used !== "number") return refusal(used.code === "HPE_HEADER_OVERFLOW" ? 431 : 400);
 
-    this.usedBytes = used;
+    this.usedBytes = encoded?.usedBytes ?? used;
     this.headBytes += used;
     if (this.headBytes > headBytesMax || this.headerCount > HEADERS_MAX) return refusal(431);
 
@@ -83,6 +87,7 @@ export class HeadParser {
     if (outcome.kind === "incomplete") return outcome;
 
     this.headBytes = 0;
+    this.requestLine.reset();
     this.headerCount = 0;
     this.headers = new Map();
     this.target = "";

@@ -84,7 +84,7 @@ const RESPONSES = { turns: 1, atOnceMax: Number.POSITIVE_INFINITY };
 
 export interface HttpRequest {
   readonly method: string;
-  /** The path as it was sent, up to "?". */
+  /** The path as it was sent, up to "?". Non-ASCII bytes are percent-encoded, here and in the query. */
   readonly rawPath: string;
   /** The query as it was sent, after "?", or "". */
   readonly rawQuery: string;

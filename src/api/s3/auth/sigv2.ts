@@ -217,11 +217,16 @@ export function signatureV2(secretKey: string, text: string): string {
  * collapse whitespace in headers, and whether they add a slash to a bucket.
  */
 export function signaturesV2(parts: V2Parts, secretKey: string): readonly string[] {
-  const paths = [parts.path, canonicalPath(parts.path)];
+  const paths = [parts.path, canonicalPath(parts.path), withRawUtf8(parts.path)];
   if (/^\/[^/]+$/.test(parts.path)) paths.push(`${parts.path}/`); // botocore signs "/bucket" so
 
   const texts = paths.flatMap((path) =>
     [asSent, collapsed].map((blanks) => stringToSignV2({ ...parts, path }, blanks)),
   );
   return [...new Set(texts)].map((text) => signatureV2(secretKey, text));
+}
+
+/** Decodes the escapes of non-ASCII bytes. A client may have signed raw bytes, which the HTTP server encodes. */
+function withRawUtf8(path: string): string {
+  return path.replace(/%([89A-F][0-9A-F])/g, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
 }

@@ -71,6 +71,13 @@ test("requests signed in the header are served, with metadata, sub-resources and
   expect(host.text).toBe("two");
 });
 
+test("a path with raw UTF-8 can be signed as it is sent, or with escapes", async () => {
+  const raw = Buffer.from("/bucket/Grüße", "utf8").toString("latin1");
+  expect((await v2("PUT", raw, { resource: "/bucket/Grüße", body: "raw" })).status).toBe(200);
+  expect((await v2("GET", raw, { resource: "/bucket/Gr%C3%BC%C3%9Fe" })).text).toBe("raw");
+  expect((await v2("GET", "/bucket/Gr%25C3%25BC%25C3%259Fe", { resource: "/bucket/Grüße" })).status).toBe(403);
+});
+
 test("values are signed as bytes: a no-break space in UTF-8 is none, and blanks inside a value stay", async () => {
   const bytes = (text: string): string => Buffer.from(text, "utf8").toString("latin1");
   const values = { "x-amz-meta-name": bytes("voil\u00e0"), "x-amz-meta-blanks": "a  b" };

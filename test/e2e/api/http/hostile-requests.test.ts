@@ -4,7 +4,16 @@
  * §2.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { beginUpload, KEYS, md5Header, type Options, requestOf, type S3Server } from "../../../support/server.ts";
+import {
+  type Answer,
+  beginUpload,
+  KEYS,
+  md5Header,
+  type Options,
+  requestOf,
+  type S3Server,
+  texts,
+} from "../../../support/server.ts";
 import { borrowServer } from "../../../support/shared-server.ts";
 import { amzDate, scopeOf } from "../../../support/signer.ts";
 
@@ -204,6 +213,36 @@ test("invalid request lines are refused", async () => {
     expect({ line, status: (await s3.raw(`${line}\r\n${host}\r\n`)).status }).toEqual({ line, status: 400 });
   for (const line of ["TRACE /bucket/k", "PATCH /bucket/k", "CONNECT elsewhere:80"])
     expect({ line, status: (await s3.raw(`${line} HTTP/1.1\r\n${host}\r\n`)).status }).toEqual({ line, status: 405 });
+});
+
+/** Sends a signed request through a proxy that decodes the non-ASCII bytes of the URL. */
+function callDecoded(method: string, path: string, options: Options): Promise<Answer> {
+  const { head, body } = requestOf(s3, method, path, options);
+  const decoded = head.replace(/%([89A-F][0-9A-F])/g, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
+  return s3.raw(Buffer.from(decoded, "latin1"), body);
+}
+
+test.each([{}, { presignSeconds: 60 }])("raw UTF-8 in a URL means the same as its escapes: %j", async (signing) => {
+  for (const name of ["Grüße.txt", "100%ü +", "\u0085\u00a0\u2028", "日本語", "😀"]) {
+    const encoded = encodeURIComponent(name);
+    const path = `/bucket/${encoded}`;
+
+    expect((await callDecoded("PUT", path, { ...signing, body: name })).status).toBe(200);
+    expect((await s3.call("GET", path)).text).toBe(name);
+    expect((await callDecoded("GET", path, signing)).text).toBe(name);
+
+    const listing = await callDecoded("GET", "/bucket", { ...signing, query: `encoding-type=url&prefix=${encoded}` });
+    expect(texts(listing.text, "Key")).toEqual([encoded]);
+  }
+});
+
+test("raw bytes in a URL that are not UTF-8 are refused", async () => {
+  for (const bytes of ["\xfc", "\xc3", "\xc0\xaf", "\xed\xa0\x80", "%\xc3\xbc", "%C\xbc"]) {
+    for (const target of [`/bucket/${bytes}`, `/bucket?prefix=${bytes}`]) {
+      const { status } = await s3.raw(Buffer.from(`GET ${target} HTTP/1.1\r\n${host}\r\n`, "latin1"));
+      expect({ target, status }).toEqual({ target, status: 400 });
+    }
+  }
 });
 
 test("a credential alone in the query does not sign objects, parts or archives", async () => {

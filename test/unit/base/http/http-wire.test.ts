@@ -21,6 +21,32 @@ afterAll(() => echo.stop(0));
 
 const statuses = (text: string): number[] => Array.from(text.matchAll(/HTTP\/1\.1 (\d+)/g), ([, n]) => Number(n));
 
+test("non-ASCII bytes are encoded in each request line and nowhere else, wherever the network cuts them", async () => {
+  const put = `PUT /\xc3\xbc ${HEAD}Content-Length: 2\r\n\r\n\xc3\xbc`;
+  const all = `${put}\r\n${put}${LAST}`;
+  const expected = ["[/%C3%BC ü]", "[/%C3%BC ü]", "[/last ]"];
+
+  const cuts = Array.from(all, (_, at) => [all.slice(0, at), all.slice(at)]);
+  for (const pieces of [...cuts, all.split("")]) {
+    const received = Buffer.from(await talk(echo, ...pieces), "latin1").toString("utf8");
+    const echoed = received.match(/\[.*?\]/g)?.map((text) => Buffer.from(text, "latin1").toString("utf8"));
+    expect(echoed).toEqual(expected);
+  }
+});
+
+test("a non-ASCII byte is no separator in the request line", async () => {
+  for (const byte of ["\x85", "\x8a", "\x8d", "\xa0"]) {
+    for (const line of [
+      `GET${byte}/a HTTP/1.1`,
+      `GET /a${byte}HTTP/1.1`,
+      `GET /a HTTP/1.1${byte}`,
+      `${byte}GET /a HTTP/1.1`,
+    ]) {
+      expect([line, statuses(await talk(echo, `${line}\r\nHost: h\r\n\r\n${LAST}`))]).toEqual([line, [400]]);
+    }
+  }
+});
+
 test("requests are the same wherever the network cuts them", async () => {
   const all = `${CHUNKED}2;x=y\r\nab\r\n1\r\nc\r\n0\r\nA: b\r\n\r\nPUT /b ${HEAD}Content-Length: 2\r\n\r\nde\r\n${LAST}`;
   const cuts = Array.from(all, (_, at) => [all.slice(0, at), all.slice(at)]);
