@@ -95,12 +95,19 @@ async function fillAll(store: Store, workload: Workload): Promise<void> {
   await workload.duringOutage(store.nodes, async () => {
     await store.stop();
     await store.start();
+  });
 
-    for (const node of store.nodes) node.freeDisk();
-    await waitFor("sherd to notice the free space", async () => {
-      const { drives } = await store.node(0).status();
-      return drives.every(({ state }) => state !== "full");
-    });
+  // The stop has freed some space. Unless the new servers find their disks full again, they log no recovery.
+  await workload.duringOutage(store.nodes, () => keepFullAndFree(store), "writes");
+}
+
+async function keepFullAndFree(store: Store): Promise<void> {
+  await keepFull(store, store.nodes);
+
+  for (const node of store.nodes) node.freeDisk();
+  await waitFor("sherd to notice the free space", async () => {
+    const { drives } = await store.node(0).status();
+    return drives.every(({ state }) => state !== "full");
   });
 }
 

@@ -33,7 +33,9 @@ export class Workload implements AsyncDisposable {
     this.unavailable = nodes.map(({ url }) => url);
     this.failing = failing;
     for (const application of this.applications) {
-      if (!this.isServed(application)) this.excused.set(application, failing);
+      // A round that began during an earlier outage keeps that outage's excuse.
+      const isFullyExcused = this.excused.get(application) === "all";
+      if (!this.isServed(application) && !isFullyExcused) this.excused.set(application, failing);
     }
 
     await work();
