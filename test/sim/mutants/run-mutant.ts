@@ -18,7 +18,8 @@ export async function runUnmodified(
   guard: Pick<Mutant, "by" | "test" | "seeds">,
   timeoutMs: number,
 ): Promise<string | null> {
-  const { code, text } = await runTest(guard, null, timeoutMs);
+  const { code, text, isKilled } = await runTest(guard, null, timeoutMs);
+  if (isKilled) return `the test was stopped after ${timeoutMs / 1000} s`;
   return code === 0 ? null : firstComplaint(text);
 }
 
@@ -66,7 +67,7 @@ async function runTest(
 }
 
 function firstComplaint(text: string): string {
-  const lines = text.split("\n");
+  const lines = text.split("\n").filter((line) => !line.startsWith("(pass)"));
   return (
     lines.find((line) => /seed \d+/.test(line)) ?? lines.find((line) => line.includes("(fail)")) ?? text.slice(-300)
   );
