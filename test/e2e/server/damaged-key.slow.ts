@@ -74,8 +74,7 @@ async function damageAndOverwrite(s3: S3Server, drives: readonly string[], write
 }
 
 async function problemsOf(s3: S3Server): Promise<string> {
-  const headers = { "x-amz-content-sha256": sha256("") };
-  const { text } = await s3.call("GET", "/minio/admin/v3/sherd/summary", { headers });
+  const text = await admin(s3, "GET", "sherd/summary");
   return JSON.stringify(STATUS_SUMMARY.parse(JSON.parse(text)).problems);
 }
 
@@ -158,4 +157,45 @@ test.each([
   const quarantine = join(s3.root, "d1/.minio.sys/sherd/quarantine");
   expect([...new Bun.Glob("*/data/part.1").scanSync(quarantine)]).toHaveLength(1);
   expect(await problemsOf(s3)).toContain("the remains of 1 object version ");
+});
+
+async function admin(s3: S3Server, method: string, path: string, query = "", body = ""): Promise<string> {
+  const headers = { "x-amz-content-sha256": sha256(body) };
+  return (await s3.call(method, `/minio/admin/v3/${path}`, { query, headers, body })).text;
+}
+
+async function healBucket(s3: S3Server, bucket: string): Promise<void> {
+  const { clientToken } = JSON.parse(await admin(s3, "POST", `heal/${bucket}`, "", '{"recursive":true}'));
+  const query = `clientToken=${encodeURIComponent(clientToken)}`;
+  await waitFor("the heal", async () => (await admin(s3, "POST", `heal/${bucket}`, query)).includes('"finished"'));
+}
+
+test.each([
+  ["./d1", ["d1"]],
+  ["./d{1...4}", ["d1", "d2", "d3"]],
+  ["./d{1...4}", ["d1", "d2", "d3", "d4"]],
+])("on %s, a key with damage on %p is reported as lost, and stays listed", async (endpoints, drives) => {
+  const s3 = await startServer({ SHERD_SCRUB_DAYS: "0" }, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), endpoints);
+  await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
+  const isLost = async (bucket: string) => (await admin(s3, "GET", "lost-versions")).includes(`"${bucket}"`);
+  const versionId = await writeKeys(s3);
+  await s3.halt();
+  await s3.restart();
+
+  // If the key left the listing, `mirror --remove` would delete the key's backup.
+  damageKey(s3, "versioned", drives);
+  await healBucket(s3, "versioned");
+  expect((await s3.call("GET", "/versioned")).text).toContain("<Key>key</Key>");
+  await waitFor("the loss that the heal found", () => isLost("versioned"));
+
+  damageKey(s3, "plain", drives);
+  expect((await s3.call("GET", "/plain/key")).status).toBe(503);
+  await waitFor("the loss that the read found", () => isLost("plain"));
+
+  await s3.call("DELETE", "/plain/key");
+  await s3.call("DELETE", "/versioned/key", { query: `versionId=${versionId}` });
+  for (const bucket of ["plain", "versioned"]) {
+    expect(await isLost(bucket)).toBe(false);
+    expect((await s3.call("DELETE", `/${bucket}`)).status).toBe(204);
+  }
 });

@@ -9,7 +9,6 @@ import type { Drive, ObjectPath } from "#store/storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { readKey } from "../protocol/read-version.ts";
 import { placeOf } from "../read/locate.ts";
-import { isCorruptMetaError, isUnrecoverable } from "../repair/clear-damage.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { pollDrives, queryDrives } from "../set/query-drives.ts";
@@ -34,7 +33,8 @@ export async function recheckRow(set: ErasureSet, bucket: string, key: string): 
 /**
  * Corrects the index rows of a key that has not been read, unless the key may exist. Returns whether a row was wrong.
  * The rows of an existing key may be all that proves it, so they are left to the heal that restores the drives'
- * xl.meta.
+ * xl.meta. A key that cannot be healed keeps its rows too: if the key left the listings, `mirror --remove` would delete
+ * the key's backup.
  */
 export async function recheckUnlessLost(set: ErasureSet, bucket: string, key: string): Promise<boolean> {
   const path = await placeOf({ setsOf: () => [set] }, bucket, key);
@@ -43,7 +43,7 @@ export async function recheckUnlessLost(set: ErasureSet, bucket: string, key: st
     if (merged.versions.length + merged.undecided.length > 0) return false;
   } catch (error) {
     if (!(error instanceof QuorumError)) throw error;
-    if (!isCorruptMetaError(error) || !(await isUnrecoverable([set], path))) return false;
+    return false;
   }
   return await recheckRow(set, bucket, key);
 }

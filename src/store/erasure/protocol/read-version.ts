@@ -449,12 +449,21 @@ function takeInto(
   };
 }
 
-/** Evaluates the responses, and reports the key as damaged if drives differ. */
+/** Evaluates the responses, and reports the key as damaged if drives differ or cannot read their xl.meta. */
 function reconcile(set: ErasureSet, key: ObjectPath, states: readonly (KeyState | undefined)[]): KeyReading {
-  const { reading, isDamaged } = reconcileKey(set, key, states, distrusted(set, key, states));
-  // A drive that differs may be about to accept the unsettled write.
-  if ((reading.merged.differing.length > 0 || isDamaged) && !set.unsettled.has(nameOf(key))) {
-    set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });
+  try {
+    const { reading, isDamaged } = reconcileKey(set, key, states, distrusted(set, key, states));
+    if (reading.merged.differing.length > 0 || isDamaged) reportDamage(set, key);
+    return reading;
+  } catch (error) {
+    // If the heal cannot read the key either, the heal records the loss.
+    if (error instanceof QuorumError && error.detail.isDamaged === true) reportDamage(set, key);
+    throw error;
   }
-  return reading;
+}
+
+function reportDamage(set: ErasureSet, key: ObjectPath): void {
+  // A drive that differs may be about to accept the unsettled write.
+  if (set.unsettled.has(nameOf(key))) return;
+  set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });
 }

@@ -3,8 +3,8 @@
  * drives know what the file held, the key is healed, and the drives then accept the delete.
  *
  * Otherwise the key is unreadable: so many files are corrupt that the other drives, even counting unresponsive ones,
- * have too few copies of any version. Listings show such a key as a delete marker, and the delete removes its remains.
- * Throws DriveError and QuorumError.
+ * have too few copies of any version. Listings show such a key from its index rows, or else as a delete marker. The
+ * delete removes the remains. Throws DriveError and QuorumError.
  */
 import { present } from "#base/core/assert.ts";
 import type { Locks } from "#base/core/locks.ts";
