@@ -14,6 +14,7 @@ import type { JobTable } from "#store/jobs/job-table.ts";
 import type { JobKind, JobRunner } from "#store/jobs/runner.ts";
 import { estimatedEndMs } from "#store/jobs/status.ts";
 import { COMPARISON, ComparisonJob } from "./comparison.ts";
+import type { DriveHealDeps } from "./drives/drive-healer.ts";
 import type { ManagedSet } from "./drives/managed-set.ts";
 import { REBUILD, RebuildJob } from "./drives/rebuild.ts";
 import { type BucketDeps, REPLAY, ReplayJob } from "./hints/hint-replay.ts";
@@ -31,7 +32,8 @@ export type ScannerTotals = Omit<HealFacts["scan"], "sets">;
 
 export interface HealSettings extends ScanSettings, ScrubSettings {}
 
-export interface HealJobsOptions extends RepairDeps, BucketDeps {
+export interface HealJobsOptions extends RepairDeps {
+  readonly store: BucketDeps["store"] & DriveHealDeps["store"];
   readonly sets: readonly ManagedSet[];
   readonly settings: HealSettings;
   /** Absent: no other node writes to the drives. */

@@ -635,7 +635,7 @@ function setsOf(
   });
 
   const { classes, hintBytesMax } = settings;
-  const { log, seenAs } = deps;
+  const { log, seenAs, acceptLoss } = deps;
   const { standardParity, reducedParity } = storageClassesOf(setSize, classes);
   if (isParityLowered(setSize, classes)) {
     log.warn("a pool has less parity than configured", { pool: layout.argument, setSize, parity: standardParity });
@@ -644,6 +644,6 @@ function setsOf(
   return Array.from({ length: setCount }, (_, setIndex) => {
     const slots = allSlots.slice(setIndex * setSize, (setIndex + 1) * setSize);
     const shape = { poolIndex, setIndex, slots, standardParity, reducedParity, hooks: { contendedOf, otherPoolsOf } };
-    return new ManagedSet({ ...shape, resources, background, log, hintBytesMax, seenAs });
+    return new ManagedSet({ ...shape, resources, background, log, hintBytesMax, seenAs, acceptLoss });
   });
 }

@@ -51,6 +51,7 @@ async function queryOneSet<T>(
   throw new QuorumError("ReadQuorum", explanation, { responses: most, needed });
 }
 
-function usableDrives({ drives, rebuilding }: ErasureSet): number {
-  return drives.filter((drive, position) => isOnline(drive) && !rebuilding.has(position)).length;
+/** A trusted drive does not count, because the drive lacks the buckets until its rebuild has created them. */
+function usableDrives({ drives, rebuilding, trusted }: ErasureSet): number {
+  return drives.filter((drive, i) => isOnline(drive) && !rebuilding.has(i) && !trusted.has(i)).length;
 }

@@ -61,7 +61,7 @@ export function pagesOnAll(set: ErasureSet, folder: ObjectPath, after = ""): Asy
   const ask: Ask = async (call) => {
     const outcomes = await set.each(call);
     const isComplete = (outcome: DriveOutcome<NamePage>, position: number): boolean =>
-      outcome.ok && outcome.value.isRebuilding !== true && !set.rebuilding.has(position);
+      outcome.ok && mayVote(set, position, outcome.value);
 
     if (!outcomes.some(isComplete)) {
       const explanation = `no complete drive of set ${set.setIndex + 1} lists ${nameOf(folder)}`;
@@ -93,11 +93,17 @@ export async function smallFolderOnQuorum(
   return pages.every(({ isLast }) => isLast) ? [...new Set(pages.flatMap(({ names }) => names))] : null;
 }
 
+/** Returns true if a name that this drive's page lacks counts as absent from the drive. */
+function mayVote(set: ErasureSet, position: number, { isRebuilding }: NamePage): boolean {
+  if (set.rebuilding.has(position)) return false;
+  return isRebuilding !== true || set.trusted.has(position);
+}
+
 function askQuorums(sets: readonly ErasureSet[], folder: ObjectPath): Ask {
   const askSet = async (set: ErasureSet, call: Parameters<Ask>[0]): Promise<readonly NamePage[]> => {
     const needed = readQuorum(set.size);
-    const extract = (outcome: DriveOutcome<NamePage>): NamePage | null =>
-      outcome.ok && outcome.value.isRebuilding !== true ? outcome.value : null;
+    const extract = (outcome: DriveOutcome<NamePage>, position: number): NamePage | null =>
+      outcome.ok && mayVote(set, position, outcome.value) ? outcome.value : null;
     const pages = await queryDrives(set, { needed: listersOf(set), ofAll: false, call, extract });
 
     const responses = pages.length;

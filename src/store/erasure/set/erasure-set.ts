@@ -117,6 +117,8 @@ export interface SetHooks {
   /** Returns the record of the set's contended keys, or null if there are no other nodes. */
   contendedOf(set: ErasureSet): ContendedKeys | null;
   otherPoolsOf(set: ErasureSet, key: ObjectPath): readonly ErasureSet[];
+  /** Called after a remote drive's response has updated `rebuilding`, and before that response is counted. */
+  learned?(position: number): void;
 }
 
 export class ErasureSet {
@@ -130,6 +132,11 @@ export class ErasureSet {
   readonly byNode: readonly number[];
   /** Positions of replaced drives that are being rebuilt. What such a drive lacks proves nothing. */
   readonly rebuilding = new Set<number>();
+  /**
+   * Positions of replaced drives that vote during their rebuild, because the set has lost most of its drives. These
+   * positions are not in `rebuilding`. See `ManagedSet.trustReplacedDrives`.
+   */
+  readonly trusted = new Set<number>();
   /** Records the writes that drives missed; null = they are not recorded. */
   readonly hints: HintSink | null;
   /** Keys whose writes queue with those of other nodes; null = there are no other nodes. */
@@ -293,6 +300,7 @@ export class ErasureSet {
     if (this.drives[position]?.local !== null) return;
     if (isRebuilding === true) this.rebuilding.add(position);
     else if (this.rebuilding.size > 0) this.rebuilding.delete(position);
+    this.hooks.learned?.(position);
   }
 }
 

@@ -53,7 +53,7 @@ export interface DriveQuery<T, R> {
   readonly ofAll: boolean;
   readonly call: (drive: Drive) => Promise<DriveOutcome<T>>;
   /** The value of a usable response; null = the response does not count. */
-  readonly extract: (outcome: DriveOutcome<T>) => R | null;
+  readonly extract: (outcome: DriveOutcome<T>, position: number) => R | null;
 }
 
 /**
@@ -72,7 +72,7 @@ export async function queryDrives<T, R>(set: ErasureSet, query: DriveQuery<T, R>
   const slow: PendingCall<DriveOutcome<T>>[] = [];
   const take: Take<T> = (position, outcome) => {
     // The drive may have been replaced since the call was made.
-    const value = set.rebuilding.has(position) ? null : query.extract(outcome);
+    const value = set.rebuilding.has(position) ? null : query.extract(outcome, position);
     if (value !== null) found.push(value);
   };
 

@@ -25,6 +25,10 @@ export interface HealStore {
   listBuckets(): Promise<readonly { readonly name: string }[]>;
 }
 
+export interface DriveHealDeps extends RepairDeps {
+  readonly store: Pick<HealStore, "listBuckets">;
+}
+
 export class HealProgress {
   /** Numbers of keys that were examined, healed and failed, of keys with a lost version, and bytes written. */
   keys = 0;
@@ -44,12 +48,18 @@ export class DriveHeal implements PassJob {
 
   constructor(
     readonly set: ErasureSet,
-    protected readonly deps: RepairDeps & { readonly deep: boolean },
+    protected readonly deps: DriveHealDeps & { readonly deep: boolean },
     readonly concurrency = KEYS_AT_ONCE,
   ) {}
 
-  entries(pass: Pass): AsyncIterable<Entry> {
-    return walkKeys(this.set, pass, { buckets: true, readAhead: READ_AHEAD });
+  async *entries(pass: Pass): AsyncGenerator<Entry> {
+    // A set that has lost most drives has lost its buckets too. Any set may be asked which buckets exist, so the lost
+    // set must get the buckets from another set.
+    if (this.set.trusted.size > 0) {
+      for (const { name } of await this.deps.store.listBuckets()) await this.makeBucket(name);
+    }
+
+    yield* walkKeys(this.set, pass, { buckets: true, readAhead: READ_AHEAD });
   }
 
   async visit({ key }: Entry): Promise<void> {
@@ -146,7 +156,7 @@ export async function healDrives(store: HealStore, options: HealDrivesOptions): 
 
   const healSet = async (set: ErasureSet): Promise<void> => {
     const log = options.log ?? createLog({ json: true, quiet: true, clock: set.clock, write: () => undefined });
-    const heal = new DriveHeal(set, { locks: store.locks, log, deep }, options.keysAtOnce);
+    const heal = new DriveHeal(set, { store, locks: store.locks, log, deep }, options.keysAtOnce);
     heal.progress = progress;
 
     const job: PassJob = {

@@ -25,9 +25,11 @@ export interface ManagedSetOptions {
   readonly standardParity: number;
   readonly reducedParity: number;
   readonly resources: SetResources;
-  readonly hooks: Omit<SetHooks, "hintsOf">;
+  readonly hooks: Omit<SetHooks, "hintsOf" | "learned">;
   readonly background: BackgroundWork;
   readonly log: Log;
+  /** True if this start has `--accept-loss`. */
+  readonly acceptLoss?: boolean | undefined;
   /** Size limit for each drive's hints. */
   readonly hintBytesMax?: number | undefined;
   /** Wraps the drive at a position. Simulations inject faults here. */
@@ -41,6 +43,11 @@ export class ManagedSet implements SetOfSlot {
   readonly records: DriveRecords;
   /** Emits when a drive has joined the set. */
   readonly arrivals = new Emitter<Arrival>();
+  /**
+   * Positions whose loss the operator has accepted with `--accept-loss`. A position is removed as soon as its drive is
+   * known to be complete, so that the override does not cover a later loss.
+   */
+  private readonly givenUp = new Set<number>();
   private readonly log: Log;
 
   constructor({ slots, resources, background, log, ...shape }: ManagedSetOptions) {
@@ -54,12 +61,18 @@ export class ManagedSet implements SetOfSlot {
     this.set = new ErasureSet(poolIndex, setIndex, seen, standardParity, reducedParity, resources, {
       ...shape.hooks,
       hintsOf,
+      learned: (position) => this.learned(position),
     });
     this.hintStore = this.set.hints as HintStore;
     this.records = new DriveRecords(this.set, this.slots);
 
     // Before any operation is resolved: a drive that lacks keys must not vote on them.
     for (const [position, slot] of this.slots.entries()) if (slot.isRebuilding) this.set.rebuilding.add(position);
+
+    for (const [position, slot] of this.slots.entries()) {
+      const mayBeLost = slot.isReplaced || slot.remote !== null;
+      if (mayBeLost && shape.acceptLoss === true) this.givenUp.add(position);
+    }
   }
 
   canRebuild(place: DriveSlot): boolean {
@@ -101,6 +114,7 @@ export class ManagedSet implements SetOfSlot {
     const position = this.slots.indexOf(place);
     const isRebuilding = isReplaced || drive.hasDamagedLog;
     if (isRebuilding) this.set.rebuilding.add(position);
+    this.forgetLoss(position);
 
     if (!(await this.hintStore.joins(position, drive, isReplaced))) return false;
     if (!isRebuilding) this.set.rebuilding.delete(position); // the original drive is back in place of its replacement
@@ -126,7 +140,10 @@ export class ManagedSet implements SetOfSlot {
       if (restored.includes(slot)) await slot.drive.forgetLostWrites();
       await clearRebuildFlag(slot.disk, slot.path);
       slot.isReplaced = false;
-      if (!slot.isRebuilding) this.set.rebuilding.delete(this.slots.indexOf(slot));
+
+      const position = this.slots.indexOf(slot);
+      if (!slot.isRebuilding) this.set.rebuilding.delete(position);
+      this.forgetLoss(position);
     }
   }
 
@@ -134,14 +151,40 @@ export class ManagedSet implements SetOfSlot {
    * Lets replaced drives vote before their rebuild, if more than half of the set needs one. The other drives are too
    * few to decide what exists, and what is lost cannot be recovered, so whatever the drives hold together becomes the
    * set's state. Otherwise the set would serve no request, and its rebuild could not begin.
+   *
+   * Remote drives count only with `--accept-loss`. A node formats an empty drive without knowing whether the other
+   * nodes' drives are intact, so the old drives may merely be unmounted.
    */
   trustReplacedDrives(): void {
-    const { set, slots } = this;
-    const marked = [...slots.keys()].filter((position) => slots[position]?.isReplaced === true);
-    if (marked.length < majorityOf(set.size) || marked.every((position) => !set.rebuilding.has(position))) return;
+    const { set, slots, givenUp } = this;
+    const local = [...slots.keys()].filter((position) => slots[position]?.isReplaced === true);
+    const accepted = [...givenUp].filter((position) => set.rebuilding.has(position) || set.trusted.has(position));
+    const marked = accepted.length > local.length ? accepted : local;
+    if (marked.length < majorityOf(set.size)) return;
+
+    const added = marked.filter((i) => set.rebuilding.has(i) && slots[i]?.drive?.hasDamagedLog !== true);
+    if (added.length === 0) return;
 
     const message = `${marked.length} of ${set.size} drives of a set need a rebuild: objects that no drive has count as deleted`;
     this.log.warn("drives counted in quorum before rebuild", { message });
-    for (const position of marked) if (slots[position]?.drive?.hasDamagedLog !== true) set.rebuilding.delete(position);
+    for (const position of added) {
+      set.rebuilding.delete(position);
+      set.trusted.add(position);
+    }
+  }
+
+  /** Applies `--accept-loss` to a remote drive that has responded. The drive's node may start long after this node. */
+  private learned(position: number): void {
+    if (!this.givenUp.has(position)) return;
+
+    const { rebuilding, trusted } = this.set;
+    if (!rebuilding.has(position)) this.forgetLoss(position);
+    else if (trusted.has(position)) rebuilding.delete(position);
+    else this.trustReplacedDrives();
+  }
+
+  private forgetLoss(position: number): void {
+    this.givenUp.delete(position);
+    this.set.trusted.delete(position);
   }
 }

@@ -15,8 +15,7 @@ import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { REBUILD_ID_NOTE } from "#store/storage/repair/rebuild-flag.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
 import { type HealWork, NO_WORK } from "../heal-work.ts";
-import type { RepairDeps } from "../repair-key.ts";
-import { DriveHeal, HealProgress, RebuildLog } from "./drive-healer.ts";
+import { DriveHeal, type DriveHealDeps, HealProgress, RebuildLog } from "./drive-healer.ts";
 import type { ManagedSet } from "./managed-set.ts";
 
 /** Not throttled: redundancy takes priority over latency. */
@@ -48,7 +47,7 @@ export class RebuildJob extends DriveHeal implements Job {
 
   constructor(
     private readonly managed: ManagedSet,
-    deps: RepairDeps,
+    deps: DriveHealDeps,
   ) {
     super(managed.set, { ...deps, deep: false }, KEYS_AT_ONCE);
   }

@@ -1,0 +1,132 @@
+/** `--accept-loss` brings back an erasure set that has lost most drives, whichever processes own the new drives. */
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { STATUS_SUMMARY } from "#base/observe/status/status-summary.ts";
+import { IS_LONG } from "../../support/long-form.ts";
+import { NodeProcesses } from "../../support/node-processes.ts";
+import type { S3Client } from "../../support/s3-client.ts";
+import { ServerProcess } from "../../support/server-process.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const root = mkdtempSync(join(tmpdir(), "sherd-accepted-loss-"));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+const env = { MINIO_ERASURE_SET_DRIVE_COUNT: "4" };
+/** So many that each set gets some of the keys, and the settings of some buckets. */
+const NAMES = Array.from({ length: 16 }, (_, i) => `name-${10 + i}`);
+
+/** A store with three sets of four drives. */
+interface Store {
+  drivesOf(set: number): string[];
+  spawn(flags: readonly string[]): ServerProcess[];
+}
+
+async function singleNode(processes: number): Promise<Store> {
+  const cwd = mkdtempSync(join(root, "single-"));
+  const usual = ["--allow-root-drive", `--processes=${processes}`];
+  return {
+    drivesOf: (set) => [1, 2, 3, 4].map((drive) => join(cwd, `d${4 * set + drive}`)),
+    spawn: (flags) => [ServerProcess.spawn({ cwd, env, endpoints: ["./d{1...12}"], flags: [...usual, ...flags] })],
+  };
+}
+
+async function cluster(): Promise<Store> {
+  const nodes = await NodeProcesses.create(mkdtempSync(join(root, "cluster-")), { drivesEach: 3 });
+  return {
+    drivesOf: (set) => nodes.numbers.map((number) => nodes.foldersOf(number)[set] as string),
+    spawn: (flags) => nodes.numbers.map((number) => nodes.spawn(number, { env, flags })),
+  };
+}
+
+/** Starts the store, runs `work` with a client for each node, and stops the store. */
+async function serving(store: Store, flags: string[], work: (...clients: S3Client[]) => Promise<void>): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  const servers = store.spawn(flags).map((server) => stack.use(server));
+  for (const server of servers) expect(await server.until(({ event }) => event === "listening")).not.toBeNull();
+
+  await work(...servers.map(({ client }) => client));
+  await Promise.all(servers.map((server) => server.stop()));
+}
+
+/** Retries a PUT, because a node that has just started may not have reached all drives yet. */
+async function put(client: S3Client, path: string, body: string): Promise<void> {
+  await waitFor(`a PUT of ${path}`, async () => [200, 409].includes((await client.put(path, body)).status));
+}
+
+const STORES = { "one process": () => singleNode(1), "two processes": () => singleNode(2), "four nodes": cluster };
+const ALL_CASES = (["one process", "two processes", "four nodes"] as const).flatMap((name) =>
+  [0, 2].flatMap((set) => [3, 4].map((count) => ({ name, set, count }))),
+);
+/** The first set matters most, because that set normally lists the buckets. */
+const SHORT_CASES: typeof ALL_CASES = [
+  { name: "one process", set: 0, count: 4 },
+  { name: "four nodes", set: 0, count: 3 },
+];
+const CASES = IS_LONG ? ALL_CASES : SHORT_CASES;
+
+function isRebuilding(drive: string): boolean {
+  return existsSync(join(drive, ".minio.sys/sherd/rebuild"));
+}
+
+function replaceWithEmptyDrive(drive: string): void {
+  renameSync(drive, `${drive}-old`);
+  mkdirSync(drive);
+}
+
+test.each(CASES)("$name: set $set serves again after losing $count drives", async ({ name, set, count }) => {
+  const store = await STORES[name]();
+  const drives = store.drivesOf(set);
+  const isInSet = (path: string): boolean => drives.some((drive) => existsSync(join(drive, path, "xl.meta")));
+
+  await serving(store, [], async (client) => {
+    for (const bucket of NAMES) await put(client, `/${bucket}`, "");
+  });
+  const bucket = NAMES.find((one) => !isInSet(`.minio.sys/buckets/${one}/.metadata.bin`)) as string;
+  const paths = NAMES.map((key) => `/${bucket}/${key}`);
+  await serving(store, [], async (client) => {
+    for (const path of paths) await put(client, path, "old");
+  });
+  const lost = paths.filter(isInSet);
+  const kept = paths.filter((path) => !lost.includes(path));
+
+  for (const drive of drives.slice(0, count)) replaceWithEmptyDrive(drive);
+
+  await serving(store, ["--accept-loss"], async (client) => {
+    await waitFor("the rebuild", () => !drives.some(isRebuilding));
+    for (const path of kept) expect((await client.get(path)).text).toBe("old");
+    for (const path of lost) await put(client, path, "new");
+  });
+
+  await serving(store, [], async (...clients) => {
+    for (const client of clients) {
+      for (const path of kept) expect((await client.get(path)).text).toBe("old");
+      for (const path of lost) expect((await client.get(path)).text).toBe("new");
+      expect((await client.get(`/${bucket}`)).text.match(/<Key>/g)).toHaveLength(NAMES.length);
+      expect((await client.get("/")).text.match(/<Bucket>/g)).toHaveLength(NAMES.length);
+    }
+  });
+});
+
+test("the override does not cover drives that a cluster loses after the start", async () => {
+  const store = await cluster();
+  const drives = store.drivesOf(2);
+  const paths = NAMES.map((key) => `/bucket/${key}`);
+  await serving(store, [], async (client) => {
+    for (const path of ["/bucket", ...paths]) await put(client, path, "");
+  });
+  const lost = paths.filter((path) => drives.some((drive) => existsSync(join(drive, path))));
+
+  await serving(store, ["--accept-loss"], async (client) => {
+    for (const path of paths) await waitFor(`a GET of ${path}`, async () => (await client.get(path)).status === 200);
+
+    for (const drive of drives) replaceWithEmptyDrive(drive);
+    await waitFor("the new drives", async () => {
+      const { text } = await client.adminGet("sherd/summary");
+      return STATUS_SUMMARY.parse(JSON.parse(text)).sets.some(({ rebuilding }) => rebuilding === drives.length);
+    });
+
+    for (const path of [...lost, ...lost]) expect((await client.get(path)).status).toBe(503);
+  });
+});
