@@ -12,7 +12,7 @@ import type { HealOutcome, LostVersion } from "#store/erasure/set/damage.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { isOnline } from "#store/erasure/set/quorum.ts";
 import type { ObjectPath } from "#store/storage/drive/drive.ts";
-import { isUploadKey } from "#store/storage/drive/paths.ts";
+import { isMinioCache, isUploadKey } from "#store/storage/drive/paths.ts";
 import { forgetLost, recordLost } from "./lost-records.ts";
 
 const NOTHING_TO_HEAL: HealOutcome = { healed: [], lacking: [], silent: [], isUndecided: false, bytes: 0 };
@@ -39,6 +39,8 @@ export async function repairKey(
 
   const repaired = await healing;
   if (isUploadKey(key)) return repaired;
+  // MinIO rewrites its caches all the time, so a power failure is likely to damage them. No user's data is lost.
+  if (isMinioCache(key)) return { ...repaired, lost: [] };
 
   const { lost, lacking, silent, isUndecided } = repaired;
   const isVerified = how.deep && lacking.length + silent.length === 0 && !isUndecided;

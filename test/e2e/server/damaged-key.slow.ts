@@ -1,9 +1,10 @@
 /** A change of a key whose xl.meta is damaged succeeds, and destroys no older version and no other key. ADR 0018. */
 import { expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { STATUS_SUMMARY } from "#base/observe/status/status-summary.ts";
+import { PROGRAM } from "../../support/program.ts";
 import {
   type Answer,
   beginUpload,
@@ -198,4 +199,24 @@ test.each([
     expect(await isLost(bucket)).toBe(false);
     expect((await s3.call("DELETE", `/${bucket}`)).status).toBe(204);
   }
+});
+
+test("damaged caches of MinIO do not count as lost data, unlike other system objects", async () => {
+  const s3 = await startServer({}, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), "./d1");
+  await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
+  await writeKeys(s3);
+  await s3.halt();
+
+  const caches = [".usage.json", ".bloomcycle.bin", "plain/.usage-cache.bin", "plain/.metacache/id/block-0.s2"];
+  for (const path of [...caches, "versioned/.metadata.bin"]) {
+    const folder = join(s3.root, "d1/.minio.sys/buckets", path);
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, "xl.meta"), "");
+  }
+
+  await Bun.$`${PROGRAM} heal ./d1`.cwd(s3.root).quiet().nothrow();
+  await s3.restart();
+
+  const { versions } = JSON.parse(await admin(s3, "GET", "lost-versions"));
+  expect(versions).toMatchObject([{ key: "buckets/versioned/.metadata.bin" }]);
 });

@@ -27,6 +27,13 @@ export const HEALED_SYSTEM_FOLDERS = [SYSTEM_PATHS.config, SYSTEM_PATHS.buckets,
 /** MinIO's usage and listing caches, which can be in any set, whichever set their key hashes to. */
 const MINIO_SET_CACHE = /^buckets\/(?:[^/]+\/)?(?:\.usage-cache\.bin(?:\.bkp)?|\.metacache)(?:\/|$)/;
 
+const MINIO_SCANNER_STATE = /^buckets\/\.(?:usage\.json(?:\.bkp)?|bloomcycle\.bin|background-heal\.json)$/;
+
+/** True for a system object that sherd does not need, and that MinIO re-creates by itself. */
+export function isMinioCache({ bucket, path }: { readonly bucket: string; readonly path: string }): boolean {
+  return bucket === SYSTEM_BUCKET && (MINIO_SET_CACHE.test(path) || MINIO_SCANNER_STATE.test(path));
+}
+
 /** True for a document of which every pool has its own copy. It is never moved, and a sealed drive still takes it. */
 export function isPoolLocal({ bucket, path }: { readonly bucket: string; readonly path: string }): boolean {
   if (bucket !== SYSTEM_BUCKET) return false;
