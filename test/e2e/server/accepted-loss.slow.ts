@@ -128,5 +128,6 @@ test("the override does not cover drives that a cluster loses after the start", 
     });
 
     for (const path of [...lost, ...lost]) expect((await client.get(path)).status).toBe(503);
+    expect((await client.adminGet("sherd/summary")).text).toContain("too many drives need a rebuild");
   });
 });

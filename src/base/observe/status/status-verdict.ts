@@ -125,6 +125,9 @@ function stateOf(facts: StatusFacts): [StoreState, string] {
 /** Names the sets that lack a quorum, and the cause. */
 function outageText(sets: readonly SetRow[], drives: readonly DriveRow[]): string {
   const states = drives.filter((drive) => sets.some((set) => isInSet(drive, set))).map(({ state }) => state);
+  if (!states.includes("damaged-log") && sets.every((set) => set.online === set.drives && set.rebuilding > 0)) {
+    return `${setNames(sets)}: too many drives need a rebuild. If drives were replaced, bring back the old drives.`;
+  }
   if (!states.includes("damaged-log")) return `${setNames(sets)}: too few drives are online.`;
 
   const others = states.includes("offline") || states.includes("unreachable") ? "drives are offline, and " : "";
