@@ -12,6 +12,7 @@
  */
 import type { Database } from "bun:sqlite";
 import { closeSync, fdatasyncSync, openSync, readSync, writeSync } from "node:fs";
+import { present } from "#base/core/assert.ts";
 import { TRANSACTION_NOTE } from "./sqlite-messages.ts";
 
 /** These three constants must match `codec/native/sqlite-cached.c`. */
@@ -52,6 +53,8 @@ export function withFileWrites<T>(db: Database, work: () => T): T {
 /** The methods throw the errors of SQLite and of the file system. */
 export class Checkpoints {
   private readonly descriptor: number;
+  /** Opened by `load`, and kept open because the path leads elsewhere once the drive has been moved or unmounted. */
+  private walDescriptor: number | null = null;
   private readonly labelPage = Buffer.alloc(PAGE_BYTES);
 
   constructor(
@@ -80,7 +83,10 @@ export class Checkpoints {
     const last = this.lastTransaction();
     const endsAtCheckpoint = last.id === copiedId;
     const followsCheckpoint = last.label === this.label;
-    return endsAtCheckpoint || followsCheckpoint;
+    if (!endsAtCheckpoint && !followsCheckpoint) return false;
+
+    this.walDescriptor = openSync(`${this.path}-wal`, "r+");
+    return true;
   }
 
   /** Stores a new transaction id and the current label in the database. Call this in every transaction. */
@@ -100,11 +106,12 @@ export class Checkpoints {
   }
 
   /**
-   * Closes the file descriptor. Call this after the database is closed: closing any descriptor of a file releases
+   * Closes the file descriptors. Call this after the database is closed: closing any descriptor of a file releases
    * SQLite's locks on the file.
    */
   close(): void {
     closeSync(this.descriptor);
+    if (this.walDescriptor !== null) closeSync(this.walDescriptor);
   }
 
   /** Copies the WAL into the database file. Returns false if a reader's snapshot has held back some pages. */
@@ -112,7 +119,7 @@ export class Checkpoints {
     const { id } = this.lastTransaction();
 
     // If the label named a transaction that a power cut can lose, the power cut would cause a needless rebuild.
-    syncFile(`${this.path}-wal`);
+    fdatasyncSync(present(this.walDescriptor, "the WAL of a loaded database"));
     this.writeLabel(id, "partial");
 
     const { busy, log, checkpointed } = withFileWrites(this.db, () => this.checkpoint("passive"));
@@ -153,14 +160,5 @@ export class Checkpoints {
 
     writeSync(this.descriptor, this.labelPage, 0, PAGE_BYTES, LABEL_PAGE_OFFSET);
     fdatasyncSync(this.descriptor);
-  }
-}
-
-function syncFile(path: string): void {
-  const descriptor = openSync(path, "r+");
-  try {
-    fdatasyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
   }
 }

@@ -17,8 +17,8 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
   {
     name: "index: any WAL fits any database",
     file: CHECKPOINTS,
-    find: "return endsAtCheckpoint || followsCheckpoint;",
-    replace: "return true;",
+    find: "!endsAtCheckpoint && !followsCheckpoint",
+    replace: "false",
     ...DAMAGE,
     test: "after an older copy",
   },

@@ -1,7 +1,7 @@
 /** The contract of OrderedTable, on SQLite files and on the simulator's memory. */
 import { afterAll, expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CachedReads } from "#base/codec/cached-reads.ts";
@@ -296,4 +296,18 @@ test.each(KINDS)("%s: secondary rows and their sums follow the primary rows", as
   await write(table, [row("b-2", "k", "without")]);
   expect(table.secondaryGroups("", "", 10)).toEqual([]);
   await table.close();
+});
+
+test("SQLite: a table whose folder has been moved closes cleanly, and keeps its rows", async () => {
+  const before = mkdtempSync(join(folder, "moved-"));
+  const after = `${before}-away`;
+  const table = await sqlite.create(join(before, "table.db"));
+  await write(table, [row("b", "k", "1")]);
+
+  renameSync(before, after);
+  await table.close();
+
+  const reopened = (await sqlite.open(join(after, "table.db"))) as OrderedTable;
+  expect(keys(reopened, "b")).toEqual(["k"]);
+  await reopened.close();
 });
