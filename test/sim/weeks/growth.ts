@@ -11,6 +11,7 @@ const LIMITED: readonly (readonly [name: RegExp, limit: string])[] = [
   [/of KeyWrites\.restored/, "8,192 keys"],
   [/of BucketOrder\.last/, "10,000 names"],
   [/of Uploads\.(?:ended|names)/, "4,096 and 32,768 uploads"],
+  [/of DriveFiles\.movedAway/, "256 paths"],
   [/of ContendedKeys\.keys/, "1,024 keys"],
   [/of DriveFiles\.directoryBuffers|of BlockPool\.free/, "as many as may be in use at once"],
   [/series of batch jobs$/, "200 finished jobs"],
