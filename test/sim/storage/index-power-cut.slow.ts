@@ -9,7 +9,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { Op } from "#base/sys/disk.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
-import { KeyIndex } from "#store/storage/index/key-index.ts";
+import { DriveIndex } from "#store/storage/index/drive-index.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import { IS_LONG } from "../../support/long-form.ts";
 import { SimulatedClock, seededRng, turns } from "../../support/seeded.ts";
@@ -109,7 +109,7 @@ class Run {
 
   async evaluate(store: SimulatedStore, where: string): Promise<void> {
     const [index, walk] = [await listed(store.pools, "index"), await listed(store.pools, "walk")];
-    expect({ where, index }).toEqual({ where, index: walk });
+    expect(index, where).toEqual(walk);
     const names = (walk as { entries: { key: string }[] }).entries.map(({ key }) => key);
     for (const [key, isThere] of this.known) {
       if (isThere !== undefined) expect([where, key, names.includes(key)]).toEqual([where, key, isThere]);
@@ -162,16 +162,16 @@ test("after a power cut with unsynced tables lost, a listing equals a walk", asy
 });
 
 test("mutant: an index used without its lost changes is caught", async () => {
-  const { position } = KeyIndex.prototype;
-  KeyIndex.prototype.position = () => 2n ** 50n; // trusted although it is incomplete
+  // The changes that arrive before `begin` are the changes that the commit log replays.
+  const { changed } = DriveIndex.prototype;
+  DriveIndex.prototype.changed = function (this: DriveIndex, ...change) {
+    if (Reflect.get(this, "isBegun") !== false) changed.apply(this, change);
+  };
+
   try {
-    expect(
-      await runSeeds(SEEDS).then(
-        () => "missed",
-        () => "caught",
-      ),
-    ).toBe("caught");
+    // Only a failed comparison in `evaluate` names the round. Any other error would prove nothing about the index.
+    expect(await runSeeds(SEEDS).then(() => "missed", String)).toMatch(/seed \d+, round \d+/);
   } finally {
-    KeyIndex.prototype.position = position;
+    DriveIndex.prototype.changed = changed;
   }
 });
