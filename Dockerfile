@@ -1,5 +1,5 @@
 # Builds the container image from the sources, on any system with Docker or Podman (docs/deploy/containers.md):
-#   docker build -t sherd:1.0.0-rc.2 .
+#   docker build -t sherd:1.0.0-rc.3 .
 
 FROM docker.io/library/node:24-bookworm-slim AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev
@@ -41,7 +41,7 @@ ENV MINIO_CONFIG_ENV_FILE=config.env \
     MINIO_KMS_SECRET_KEY_FILE=kms_master_key
 
 LABEL org.opencontainers.image.title=sherd \
-      org.opencontainers.image.version=1.0.0-rc.2 \
+      org.opencontainers.image.version=1.0.0-rc.3 \
       org.opencontainers.image.licenses=Apache-2.0
 
 VOLUME /data

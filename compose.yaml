@@ -2,7 +2,7 @@
 # console at http://127.0.0.1:9001. packaging/compose has examples with several drives and nodes.
 services:
   sherd:
-    image: sherd:1.0.0-rc.2
+    image: sherd:1.0.0-rc.3
     build: .
     pull_policy: build # the image is not in a registry
     environment: # from your shell, or from a file .env beside this file. Both default to minioadmin

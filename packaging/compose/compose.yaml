@@ -2,7 +2,7 @@
 # On a real server each drive is a separate disk. Replace the volume with its path: /mnt/drive1:/data1
 services:
   sherd:
-    image: sherd:1.0.0-rc.2
+    image: sherd:1.0.0-rc.3
     command: server /data{1...4}
     environment:
       SHERD_ROOT_USER: ${SHERD_ROOT_USER:?the name of the administrator}

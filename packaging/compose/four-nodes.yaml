@@ -2,7 +2,7 @@
 # 9000 to 9003. Their web consoles are on 9100 to 9103.
 # On real machines each server has its own compose file, and the command lists the machines' host names.
 x-node: &node
-  image: sherd:1.0.0-rc.2
+  image: sherd:1.0.0-rc.3
   command: server http://node{1...4}:9000/data{1...2}
   environment:
     SHERD_ROOT_USER: ${SHERD_ROOT_USER:?the name of the administrator}
@@ -21,7 +21,7 @@ x-node: &node
 services:
   # Generates the cluster secret, once. On real machines, copy one such file to all of them.
   secret:
-    image: sherd:1.0.0-rc.2
+    image: sherd:1.0.0-rc.3
     entrypoint: [/bin/bash, -ec]
     command:
       - '[ -s /cluster/secret ] || printf %08x $$SRANDOM $$SRANDOM $$SRANDOM $$SRANDOM $$SRANDOM $$SRANDOM > /cluster/secret'

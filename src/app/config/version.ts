@@ -5,7 +5,7 @@ import { LEVELS, WIRE_VERSIONS } from "#base/core/versions.ts";
 /** scripts/compile.ts defines it. */
 declare const BUILD_COMMIT: string | undefined;
 
-export const VERSION = "1.0.0-rc.2";
+export const VERSION = "1.0.0-rc.3";
 
 export const BUILD: Build = {
   version: VERSION,
