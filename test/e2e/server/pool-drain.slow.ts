@@ -1,7 +1,7 @@
 /** Real servers drain their first pool, through the admin API and `sherd pool`, and continue without it. */
 import { afterAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
-import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fixturePath } from "../../support/fixtures.ts";
@@ -141,7 +141,7 @@ test("a drain moves every kind of version and waits for an upload; then the pool
   expect((await complete(rest.client)).text).toContain("<ETag>"); // a client that repeats it finds the moved version
 });
 
-test("the caches that MinIO keeps in every set do not block a drain", async () => {
+test("the caches that MinIO keeps in every set do not block a drain, even if damaged", async () => {
   const cwd = mkdtempSync(join(root, "caches-"));
   await using first = await start(cwd, "d{1...8}");
   await first.client.put("/bucket", "");
@@ -155,6 +155,12 @@ test("the caches that MinIO keeps in every set do not block a drain", async () =
     const source = `${cwd}/d${firstHolder + (i % 4)}/bucket/key`;
     const system = `${cwd}/d${i + 1}/.minio.sys`;
     for (const cache of caches) cpSync(source, `${system}/buckets/${cache}`, { recursive: true });
+
+    // A power failure can leave the state of MinIO's scanner empty.
+    for (const name of [".usage.json", ".usage.json.bkp", ".bloomcycle.bin", ".background-heal.json"]) {
+      mkdirSync(`${system}/buckets/${name}`);
+      writeFileSync(`${system}/buckets/${name}/xl.meta`, "");
+    }
 
     // MinIO empties this folder when it starts, which makes sherd rebuild its key index.
     rmSync(`${system}/tmp`, { recursive: true });

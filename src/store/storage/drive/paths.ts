@@ -37,7 +37,7 @@ export function isMinioCache({ bucket, path }: { readonly bucket: string; readon
 /** True for a document of which every pool has its own copy. It is never moved, and a sealed drive still takes it. */
 export function isPoolLocal({ bucket, path }: { readonly bucket: string; readonly path: string }): boolean {
   if (bucket !== SYSTEM_BUCKET) return false;
-  return path === "pool.bin" || path.startsWith("config/.sherd-changes") || MINIO_SET_CACHE.test(path);
+  return path === "pool.bin" || path.startsWith("config/.sherd-changes") || isMinioCache({ bucket, path });
 }
 
 const BUCKET_NAME = /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/;
