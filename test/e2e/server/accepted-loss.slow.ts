@@ -1,6 +1,6 @@
 /** `--accept-loss` brings back an erasure set that has lost most drives, whichever processes own the new drives. */
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { STATUS_SUMMARY } from "#base/observe/status/status-summary.ts";
@@ -75,6 +75,17 @@ function replaceWithEmptyDrive(drive: string): void {
   mkdirSync(drive);
 }
 
+/** Swaps in a drive that is formatted, but not yet rebuilt. A running server never formats most drives of a set. */
+function replaceWithRebuildingDrive(drive: string): void {
+  const system = `${drive}-new/.minio.sys`;
+  mkdirSync(`${system}/sherd`, { recursive: true });
+  writeFileSync(`${system}/sherd/rebuild`, "");
+  copyFileSync(`${drive}/.minio.sys/format.json`, `${system}/format.json`);
+
+  renameSync(drive, `${drive}-old`);
+  renameSync(`${drive}-new`, drive);
+}
+
 test.each(CASES)("$name: set $set serves again after losing $count drives", async ({ name, set, count }) => {
   const store = await STORES[name]();
   const drives = store.drivesOf(set);
@@ -121,7 +132,7 @@ test("the override does not cover drives that a cluster loses after the start", 
   await serving(store, ["--accept-loss"], async (client) => {
     for (const path of paths) await waitFor(`a GET of ${path}`, async () => (await client.get(path)).status === 200);
 
-    for (const drive of drives) replaceWithEmptyDrive(drive);
+    for (const drive of drives) replaceWithRebuildingDrive(drive);
     await waitFor("the new drives", async () => {
       const { text } = await client.adminGet("sherd/summary");
       return STATUS_SUMMARY.parse(JSON.parse(text)).sets.some(({ rebuilding }) => rebuilding === drives.length);
@@ -129,5 +140,37 @@ test("the override does not cover drives that a cluster loses after the start", 
 
     for (const path of [...lost, ...lost]) expect((await client.get(path)).status).toBe(503);
     expect((await client.adminGet("sherd/summary")).text).toContain("too many drives need a rebuild");
+  });
+});
+
+const UNMOUNT_CASES = IS_LONG
+  ? (["one process", "two processes", "four nodes"] as const)
+  : (["two processes"] as const);
+
+test.each([...UNMOUNT_CASES])("%s: empty drives are formatted only while half of the set is intact", async (name) => {
+  const store = await STORES[name]();
+  const drives = store.drivesOf(2).slice(0, 3);
+  const paths = NAMES.map((key) => `/bucket/${key}`);
+  const isFormatted = (drive: string): boolean => existsSync(join(drive, ".minio.sys/format.json"));
+  await serving(store, [], async (client) => {
+    await put(client, "/bucket", "");
+    for (const path of paths) await put(client, path, "old");
+  });
+
+  await serving(store, [], async (client) => {
+    for (const drive of drives) replaceWithEmptyDrive(drive);
+    await waitFor("a decision about the empty drives", async () => {
+      const { text } = await client.adminGet("sherd/summary");
+      const refusals = text.match(/too few drives of its set are intact/g) ?? [];
+      return refusals.length >= drives.length || drives.some(isFormatted);
+    });
+    expect(drives.filter(isFormatted)).toEqual([]);
+
+    // One returning drive completes half of the set, which is enough to rebuild the other half.
+    const returning = drives[0] as string;
+    renameSync(`${returning}-old`, returning);
+    await waitFor("the rebuild", () => drives.every(isFormatted) && !drives.some(isRebuilding));
+
+    for (const path of paths) await waitFor(`a GET of ${path}`, async () => (await client.get(path)).text === "old");
   });
 });

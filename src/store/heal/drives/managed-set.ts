@@ -9,13 +9,19 @@ import { spacesOf } from "#store/erasure/pools/set-space.ts";
 import { HintStore } from "#store/erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "#store/erasure/set/background-work.ts";
 import { ErasureSet, type SetHooks, type SetResources } from "#store/erasure/set/erasure-set.ts";
+import { takeUntil } from "#store/erasure/set/overdue-calls.ts";
+import { pollDrives } from "#store/erasure/set/query-drives.ts";
 import { majorityOf, spareQuorumFor } from "#store/erasure/set/quorum.ts";
-import type { Drive } from "#store/storage/drive/drive.ts";
+import type { Drive, DriveOutcome, NamePage, NameRequest } from "#store/storage/drive/drive.ts";
+import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { clearRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import type { DriveRecord } from "#store/storage/slot/drive-identity.ts";
 import { type Arrival, DriveSlot, type DriveSlotOptions, type SetOfSlot } from "#store/storage/slot/drive-slot.ts";
 import { canRebuild } from "#store/storage/slot/use-drive.ts";
 import { DriveRecords } from "./drive-records.ts";
+
+/** Lists a directory that never exists. Before a drive reports the absence, the drive checks that it is still mounted. */
+const PROBE: NameRequest = { bucket: SYSTEM_BUCKET, path: "absent", after: "", limit: 0, token: 0 };
 
 export interface ManagedSetOptions {
   readonly poolIndex: number;
@@ -75,10 +81,22 @@ export class ManagedSet implements SetOfSlot {
     }
   }
 
-  canRebuild(place: DriveSlot): boolean {
-    const others = this.slots.filter((slot) => slot !== place);
-    const whole = others.filter((slot) => slot.remote !== null || (slot.drive !== null && !slot.isRebuilding));
-    return canRebuild(whole.length, this.set.size);
+  /**
+   * Counts the intact drives by asking each drive, because other processes may be losing their drives at the same time.
+   *
+   * Failure: (1) most drives of a set are unmounted; (2) each process assumes that the remote drives are intact, and
+   * formats its own empty mount point; (3) the drives are mounted again. The real drives would then be refused as stale.
+   */
+  async canRebuild(): Promise<boolean> {
+    let intact = 0;
+    const count = (_: number, page: DriveOutcome<NamePage>): void => {
+      if (page.ok && page.value.isRebuilding !== true) intact++;
+    };
+    const isEnough = (): boolean => canRebuild(intact, this.set.size);
+
+    const slow = await pollDrives(this.set, (drive) => drive.readNames(PROBE), count);
+    await takeUntil(slow, count, isEnough);
+    return isEnough();
   }
 
   canSpare(place: DriveSlot): boolean {
@@ -152,8 +170,8 @@ export class ManagedSet implements SetOfSlot {
    * few to decide what exists, and what is lost cannot be recovered, so whatever the drives hold together becomes the
    * set's state. Otherwise the set would serve no request, and its rebuild could not begin.
    *
-   * Remote drives count only with `--accept-loss`. A node formats an empty drive without knowing whether the other
-   * nodes' drives are intact, so the old drives may merely be unmounted.
+   * Remote drives count only with `--accept-loss`. A starting node formats an empty drive without knowing whether the
+   * other nodes' drives need a rebuild, so the old drives may merely be unmounted.
    */
   trustReplacedDrives(): void {
     const { set, slots, givenUp } = this;

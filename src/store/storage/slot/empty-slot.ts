@@ -47,8 +47,8 @@ export function faultText(endpoint: string, { reason, advice }: Fault): string {
 
 /** Why an unformatted or missing directory is not made a drive; null = it may be. Writes nothing. */
 export async function emptyFault(permissions: Permissions, root: Root, slot: SlotContext): Promise<Fault | null> {
-  const isAccepted = slot.isStarting ? permissions.acceptLoss : permissions.acceptLaterLoss;
-  const mayRebuild = slot.canRebuild || isAccepted === true;
+  const isAccepted = slot.isStarting && permissions.acceptLoss === true;
+  const mayRebuild = slot.canRebuild || isAccepted;
   const mayBeOnRoot = permissions.allowRootDrive || slot.belongsOnRoot === true;
 
   const isMissing = root.mount !== "mounted" && root.mount !== "root";
