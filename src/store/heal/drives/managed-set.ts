@@ -20,7 +20,7 @@ import { type Arrival, DriveSlot, type DriveSlotOptions, type SetOfSlot } from "
 import { canRebuild } from "#store/storage/slot/use-drive.ts";
 import { DriveRecords } from "./drive-records.ts";
 
-/** Lists a directory that never exists. Before a drive reports the absence, the drive checks that it is still mounted. */
+/** Lists a directory that never exists. A drive reports an absence only after checking its mount. */
 const PROBE: NameRequest = { bucket: SYSTEM_BUCKET, path: "absent", after: "", limit: 0, token: 0 };
 
 export interface ManagedSetOptions {
@@ -85,7 +85,7 @@ export class ManagedSet implements SetOfSlot {
    * Counts the intact drives by asking each drive, because other processes may be losing their drives at the same time.
    *
    * Failure: (1) most drives of a set are unmounted; (2) each process assumes that the remote drives are intact, and
-   * formats its own empty mount point; (3) the drives are mounted again. The real drives would then be refused as stale.
+   * formats its own empty mount point; (3) the drives return. The real drives would then be refused as stale.
    */
   async canRebuild(): Promise<boolean> {
     let intact = 0;
