@@ -61,8 +61,11 @@ async function history(store: SimulatedStore, rng: Rng, seed: number): Promise<M
 function hurt(disk: SimulatedDisk, drive: string, rng: Rng): void {
   const folder = `${drive}/.minio.sys/sherd/log`;
   const names = disk.tree(folder).filter((name) => name.startsWith("segment-"));
-  for (let wounds = 1 + Math.floor(rng.next() * 3); wounds > 0; wounds--) {
-    const path = `${folder}/${names[Math.floor(rng.next() * names.length)]}`;
+  const count = 1 + Math.floor(rng.next() * 3);
+
+  // Every segment is damaged, because most segments hold no record that a replay needs.
+  for (let wound = 0; wound < count * names.length; wound++) {
+    const path = `${folder}/${names[wound % names.length]}`;
     const offset = Math.floor(rng.next() * 40_000);
     if (rng.next() < 0.6) disk.damage(path, offset);
     else for (let at = 0; at < 512; at++) disk.damage(path, Math.min(offset, 65_000) + at);
