@@ -100,6 +100,10 @@ class History {
     }
   }
 
+  isDeleted(key: string): boolean {
+    return this.allowed.get(key)?.[0] === null;
+  }
+
   private async succeeds(work: Promise<void>): Promise<boolean> {
     return (await finish(this.clock, work.catch(asFailure))) !== "failed";
   }
@@ -210,7 +214,11 @@ async function violationsOf(shape: Shape, stop: (typeof STOPS)[number], seed: nu
       // The end mark may lag after a power failure, and nothing else distinguishes a segment from its older copy.
       const isUndetectable = stop === "power failure" && fault === "stale" && path.includes("segment-");
       const mayLose = shape.parity === 0 && (isReported || isUndetectable);
-      const wrong = mayLose ? lost.filter((name) => applied.includes(name)) : lost;
+      const unexpected = mayLose ? lost.filter((name) => applied.includes(name)) : lost;
+
+      // A delete leaves no version that could outvote half of the drives, which have silently lost the delete.
+      const mayUndelete = isUndetectable && 2 * shape.faulty >= shape.drives;
+      const wrong = unexpected.filter((name) => !(mayUndelete && history.isDeleted(name)));
       if (wrong.length > 0) violations.push(`seed ${seed}, ${path} ${fault}: lost ${wrong.join()}`);
     }
   }
