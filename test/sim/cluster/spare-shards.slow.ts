@@ -133,6 +133,58 @@ test.each(Object.keys(WRITES))("%s that needs a slow drive does not wait for a h
   await expectReadable(all, content, 0);
 });
 
+/** Kills node 4 during the next commit of node 1. The writer learns of the failure only after `meanwhile` has run. */
+function killDuringCommit<T>(all: SimulatedCluster, meanwhile: () => Promise<T>): Promise<T> {
+  const sent = Promise.withResolvers<void>();
+  const done = sent.promise.then(async () => {
+    all.node(4).kill();
+    await all.node(2).clock.sleep(50);
+    return await meanwhile();
+  });
+
+  const [{ drives }] = all.store(1).pools.activeSets as [ErasureSet];
+  for (const drive of drives.slice(6) as Drive[]) {
+    const commit = drive.commit.bind(drive);
+    drive.commit = async (...args) => {
+      if (args[0].bucket !== KEY.bucket) return await commit(...args);
+      sent.resolve();
+      await done;
+      return bad(new DriveError("Faulty", "offline"));
+    };
+  }
+
+  // The reader's node would re-encode the version too, and could be faster than the writer.
+  const [{ underreplicated }] = all.store(2).pools.activeSets as [ErasureSet];
+  underreplicated.emit = () => undefined;
+  return done;
+}
+
+test.each(Object.keys(WRITES))("%s that is re-encoded keeps the time that a reader has seen", async (name) => {
+  const all = await start();
+  const [request, content] = await all.time.finish((WRITES[name] as (typeof WRITES)[string])(all.store(1).pools));
+  await all.time.pass(100);
+  const read = () => all.store(2).pools.readVersion("bucket", key);
+
+  const [seen] = await all.time.finish(Promise.all([killDuringCommit(all, read), request()]));
+
+  expect(seen?.parityShards).toBe(2);
+  expect(await all.time.finish(read())).toMatchObject({ modTimeNs: seen?.modTimeNs, parityShards: 3 });
+  await expectReadable(all, content, 0);
+});
+
+test("a version that is re-encoded stays behind a version that was written meanwhile", async () => {
+  const all = await start();
+  const older = "11111111-1111-4111-8111-111111111111";
+  const newer = "22222222-2222-4222-8222-222222222222";
+  const { pools } = all.store(2);
+
+  const overtaking = killDuringCommit(all, () => putBytes(pools, key, SMALL, newer));
+  await all.time.finish(Promise.all([overtaking, putBytes(all.store(1).pools, key, LARGE, older)]));
+
+  expect(await all.time.finish(pools.readVersion("bucket", key, older))).toMatchObject({ parityShards: 3 });
+  await expectReadable(all, SMALL, 0);
+});
+
 const MARKER = { kind: "delete-marker", versionId: "null" } as const;
 const { signal } = new AbortController();
 const HALF_PARITY: Record<string, (pools: Pools) => Promise<unknown>> = {

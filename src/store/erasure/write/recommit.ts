@@ -1,7 +1,7 @@
 /**
  * Replaces a version that was committed with too few spare shards by a re-encoding with more parity, before the client
- * gets its response (ADR 0057). Readers may have seen the first commit, so the second must change nothing visible but
- * the time: it applies only while the first is still the key's latest version and unchanged.
+ * gets its response (ADR 0057). Readers may have seen the first commit, so the second must change nothing visible:
+ * the second commit keeps the version's time, and applies only while the version is unchanged.
  */
 import { NEVER_ABORTED } from "#base/core/cancellation.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
@@ -21,7 +21,7 @@ export async function recommitOf(
   const staged = put.staged as StagedShards;
   const failure = await staged.makeRedundant().then(() => null, asQuorumError);
 
-  const decide: CommitRequest["decide"] = (latest, versionOf) => {
+  const decide: CommitRequest["decide"] = (_, versionOf) => {
     const own = versionOf(committed.versionId);
     if (own?.writeStamp !== later(committed.stamp, committed.modTimeNs)) {
       // One of its k drives is exchanged meanwhile, and a resolver rolls back the rest. That looks like a removal.
@@ -31,11 +31,11 @@ export async function recommitOf(
       return null;
     }
 
-    // A put without a given time takes a new one, and must not supersede a later version with it.
-    const wouldSupersede = put.modTimeNs === undefined && latest?.versionId !== own.versionId;
-    if (wouldSupersede || patchStamp(own) !== patchStamp(put)) throw first;
+    if (patchStamp(own) !== patchStamp(put)) throw first;
     if (failure !== null) throw failure;
-    return put;
+
+    // Replication may have sent the first commit. With a new time, two sites could disagree on the latest version.
+    return { ...put, modTimeNs: committed.modTimeNs };
   };
   return { bucket, key, reads: "latest", decide, signal: NEVER_ABORTED };
 }
