@@ -21,7 +21,7 @@ export interface ReadOnlyFiles {
 function peekVersion(
   files: ReadOnlyFiles,
   folder: string,
-): { readonly version: ObjectVersion; readonly inline: Uint8Array | null } | null {
+): { readonly version: ObjectVersion; readonly inline: Uint8Array | null; readonly stamp: bigint } | null {
   const bytes = files.read(`${folder}/xl.meta`);
   if (bytes === null || bytes.length === 0) return null;
 
@@ -29,7 +29,7 @@ function peekVersion(
   const latest = meta.latest();
   const version = latest === undefined ? undefined : decodedVersion(latest);
   if (latest === undefined || version?.type !== VERSION_TYPE.object) return null;
-  return { version, inline: meta.inlineData(latest.header.versionId) ?? null };
+  return { version, inline: meta.inlineData(latest.header.versionId) ?? null, stamp: latest.header.writeStamp };
 }
 
 export interface PeekedObject {
@@ -76,7 +76,9 @@ export function peekDocument(codec: Codec, files: ReadOnlyFiles, folders: readon
     const one = peekVersion(files, folder);
     return one === null ? [] : [{ folder, ...one }];
   });
-  found.sort((a, b) => (a.version.modTime > b.version.modTime ? -1 : 1));
+
+  // A re-encoded version keeps its time, so only the stamp tells which shards belong together.
+  found.sort((a, b) => (a.stamp > b.stamp ? -1 : 1));
   const first = found[0]?.version;
   if (first === undefined || first.sizeBytes > first.blockSizeBytes) return null;
 
@@ -85,8 +87,8 @@ export function peekDocument(codec: Codec, files: ReadOnlyFiles, folders: readon
   const stride = HASH_BYTES + shardBytes;
   const slots = new Uint8Array(new ArrayBuffer((k + m) * stride));
   let have = 0;
-  for (const { folder, version, inline } of found) {
-    if (version.modTime !== first.modTime) break;
+  for (const { folder, version, inline, stamp } of found) {
+    if (stamp !== found[0]?.stamp) break;
     const frame = inline ?? files.read(`${folder}/${version.dataDir}/part.1`);
     const shard = version.erasureIndex - 1;
     if (frame?.length !== stride || !codec.verifyFrame(frame) || shard >= k + m) continue;
