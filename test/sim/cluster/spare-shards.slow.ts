@@ -8,6 +8,7 @@ import { bad, good } from "#base/core/fan-out.ts";
 import { Errno } from "#base/sys/disk.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { readKey } from "#store/erasure/protocol/read-version.ts";
+import { peekDocument } from "#store/erasure/read/peek-document.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import type { StoredVersion, UploadState } from "#store/erasure/store.ts";
@@ -172,17 +173,39 @@ test.each(Object.keys(WRITES))("%s that is re-encoded keeps the time that a read
   await expectReadable(all, content, 0);
 });
 
-test("a version that is re-encoded stays behind a version that was written meanwhile", async () => {
+test("a version that is re-encoded is not acknowledged after a later version", async () => {
   const all = await start();
   const older = "11111111-1111-4111-8111-111111111111";
   const newer = "22222222-2222-4222-8222-222222222222";
   const { pools } = all.store(2);
 
   const overtaking = killDuringCommit(all, () => putBytes(pools, key, SMALL, newer));
-  await all.time.finish(Promise.all([overtaking, putBytes(all.store(1).pools, key, LARGE, older)]));
+  const both = Promise.all([overtaking, putBytes(all.store(1).pools, key, LARGE, older)]);
 
-  expect(await all.time.finish(pools.readVersion("bucket", key, older))).toMatchObject({ parityShards: 3 });
+  expect(await rejectionOf(all.time.finish(both))).toMatchObject({ code: "OutcomeUnknown" });
   await expectReadable(all, SMALL, 0);
+});
+
+test("a version that is re-encoded is readable without a server, although a drive has the first coding", async () => {
+  const all = await start();
+  const { pools } = all.store(2);
+  const drives = (pools.activeSets[0] as ErasureSet).drives.slice(0, 6) as Drive[];
+  const readMetas = async () => {
+    await pools.readVersion("bucket", key);
+    const states = await Promise.all(drives.map((drive) => drive.read(KEY)));
+    return states.map((state) => (state.ok ? state.value.meta : null));
+  };
+
+  const writing = Promise.all([killDuringCommit(all, readMetas), putBytes(all.store(1).pools, key, SMALL)]);
+  const [before] = await all.time.finish(writing);
+  const after = await all.time.finish(readMetas());
+
+  const folders = [...drives.keys()].map(String);
+  for (const stale of drives.keys()) {
+    const metas = after.with(stale, before[stale] ?? null);
+    const files = { read: (path: string) => metas[Number.parseInt(path, 10)] ?? null, names: () => [] };
+    expect(peekDocument(loadCodec(), files, folders)).toEqual(new Uint8Array(SMALL));
+  }
 });
 
 const MARKER = { kind: "delete-marker", versionId: "null" } as const;

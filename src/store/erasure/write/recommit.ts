@@ -1,7 +1,7 @@
 /**
  * Replaces a version that was committed with too few spare shards by a re-encoding with more parity, before the client
  * gets its response (ADR 0057). Readers may have seen the first commit, so the second must change nothing visible:
- * the second commit keeps the version's time, and applies only while the version is unchanged.
+ * the second commit keeps the version's time, and applies only while the version is the latest and is unchanged.
  */
 import { NEVER_ABORTED } from "#base/core/cancellation.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
@@ -21,7 +21,7 @@ export async function recommitOf(
   const staged = put.staged as StagedShards;
   const failure = await staged.makeRedundant().then(() => null, asQuorumError);
 
-  const decide: CommitRequest["decide"] = (_, versionOf) => {
+  const decide: CommitRequest["decide"] = (latest, versionOf) => {
     const own = versionOf(committed.versionId);
     if (own?.writeStamp !== later(committed.stamp, committed.modTimeNs)) {
       // One of its k drives is exchanged meanwhile, and a resolver rolls back the rest. That looks like a removal.
@@ -31,7 +31,9 @@ export async function recommitOf(
       return null;
     }
 
-    if (patchStamp(own) !== patchStamp(put)) throw first;
+    // Events are ordered by their commits' stamps, so a client's write must not commit after a later version.
+    const wouldSupersede = put.modTimeNs === undefined && latest?.versionId !== own.versionId;
+    if (wouldSupersede || patchStamp(own) !== patchStamp(put)) throw first;
     if (failure !== null) throw failure;
 
     // Replication may have sent the first commit. With a new time, two sites could disagree on the latest version.
