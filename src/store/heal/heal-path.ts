@@ -7,6 +7,7 @@ import { messageOf } from "#base/core/message-of.ts";
 import type { Log } from "#base/observe/log.ts";
 import { POOL_META_PATH } from "#store/erasure/layout/pool-meta.ts";
 import { addMissingRow, recheckPrefix } from "#store/erasure/list/stale-rows.ts";
+import { isCorruptMetaError } from "#store/erasure/repair/clear-damage.ts";
 import { type CopyState, type VersionCopies, versionCopies } from "#store/erasure/repair/version-copies.ts";
 import { readViews, walkSet } from "#store/erasure/repair/walk-set.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
@@ -178,6 +179,7 @@ class PathHeal {
   private async heal(set: ErasureSet, key: ObjectPath): Promise<readonly HealItem[]> {
     const { isDeep, isDryRun } = this.order;
     const { pace } = this;
+    const deps = { locks: this.store.locks, log: this.deps.log };
     const type = key.bucket === SYSTEM_BUCKET ? "bucket-metadata" : "object";
     const place = { type, bucket: key.bucket, key: decodeKey(key.path), sets: [set.id] };
 
@@ -196,7 +198,7 @@ class PathHeal {
 
         // A deep check reports a shard as missing only if a shallow one does.
         const how = { deep: has(before, "corrupt"), pace };
-        const repairing = repairKey(set, key, { locks: this.store.locks, log: this.deps.log }, how);
+        const repairing = repairKey(set, key, deps, how);
         failure = await repairing.then(() => "", messageOf);
         after = await versionCopies(set, key, how);
       } else if (!isDryRun && isDeep && before.every(({ states }) => states.every((state) => state === "ok"))) {
@@ -204,6 +206,9 @@ class PathHeal {
       }
     } catch (error) {
       failure = messageOf(error);
+
+      // The repair records the loss. If the repair fails too, the item already explains why.
+      if (!isDryRun && isCorruptMetaError(error)) await repairKey(set, key, deps, { deep: false }).catch(messageOf);
     }
 
     const earlier = new Map(before.map(({ versionId, states }) => [versionId, states]));

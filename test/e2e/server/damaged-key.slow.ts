@@ -201,6 +201,19 @@ test.each([
   }
 });
 
+test("a manual heal records the loss of a damaged key that the key index lacks", async () => {
+  const s3 = await startServer({ SHERD_SCRUB_DAYS: "0" }, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), "./d1");
+  await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
+  await writeKeys(s3);
+
+  const folder = join(s3.root, "d1/plain/unindexed");
+  mkdirSync(folder);
+  writeFileSync(join(folder, "xl.meta"), "damaged");
+  await healBucket(s3, "plain");
+
+  expect(await admin(s3, "GET", "lost-versions")).toContain('"unindexed"');
+});
+
 test("damaged caches of MinIO do not count as lost data, unlike other system objects", async () => {
   const s3 = await startServer({}, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), "./d1");
   await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
