@@ -34,7 +34,6 @@ const DATA = randomBytes(6 * MIB + 12_345);
 const LONG = Buffer.concat(Array.from({ length: 6 }, () => DATA));
 const ENV = { MINIO_PROMETHEUS_AUTH_TYPE: "public", SHERD_PROCESSES: "1" };
 const RESETS = 6;
-const RETRIES_MAX = 3;
 /** A node that dies during a call counts as not responding, because the call's outcome is unknown. */
 const SLOW_AND_KILLED = /1 not responding, 1 offline|1 offline, 1 not responding|2 not responding/;
 
@@ -325,11 +324,13 @@ describe.each(["http", "https"] as const)("over %s", (scheme) => {
     await store.put(key, LONG);
 
     // On a loaded machine the upload may have left out a slow drive before the kill. 2 + 2 cannot spare both.
-    let response = await transferAcrossKill(key);
-    for (let retries = 0; retries < RETRIES_MAX && SLOW_AND_KILLED.test(response); retries++) {
+    const response = await waitFor("an upload that loses only the killed node", async () => {
+      const outcome = await transferAcrossKill(key);
+      if (!SLOW_AND_KILLED.test(outcome)) return outcome;
+
       await store.nodes.start(3);
-      response = await transferAcrossKill(key);
-    }
+      return null;
+    });
 
     expect(response).toStartWith("HTTP/1.1 200 ");
     await store.expectObject("uploaded", LONG);
