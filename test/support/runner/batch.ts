@@ -15,6 +15,8 @@ const TIMEOUT_FACTOR = 5;
 const TIMEOUT_MARGIN_MINUTES = 30;
 const SKIP_LINE = /^(\(skip\)|\(todo\)|skip) /;
 const FAILURE_LINE = /^(\(fail\) |FAIL|VIOLATION |error:|check: .* failed)/;
+/** The progress lines and file durations of run-files.ts, which would push a failure's cause out of sight. */
+const TIMING_LINE = /^(\d+ tests in \d+ s|The slowest files:| +[\d.]+ s {2})/;
 const EXCERPT = { linesBefore: 20, lines: 70, columns: 300 } as const;
 
 /** How many files each suite runs at a time while several suites share the machine. */
@@ -149,7 +151,8 @@ function notListedIn(file: string, skips: readonly string[]): string[] {
 
 /** Returns the lines around the first failure, or else the last lines. */
 function excerptOf(output: string): string[] {
-  const lines = output.trimEnd().split("\n");
+  const allLines = output.trimEnd().split("\n");
+  const lines = allLines.filter((line) => !TIMING_LINE.test(line));
   const failure = lines.findIndex((line) => FAILURE_LINE.test(line));
   const start = Math.max(0, (failure < 0 ? lines.length : failure) - EXCERPT.linesBefore);
 

@@ -82,7 +82,7 @@ describe("make test", () => {
 
 test("make ci runs two tiers to their end, ignores selectors, and fails for an unexpected skip", () => {
   const repository = new Repository(
-    { name: "broken", command: "sh -c 'echo the reason; exit 1'" },
+    { name: "broken", command: "sh -c 'echo the reason; seq -f \"%g tests in 9 s\" 99; exit 1'" },
     { name: "skipping", command: "printf 'skip allowed\\nskip other\\n4 passed, 0 failed, 2 skipped\\n'" },
     { name: "needy", needs: ["S3TESTS_DIR"], command: "false" },
     { name: "late", tier: "nightly", command: "false" },
