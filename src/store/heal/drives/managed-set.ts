@@ -54,6 +54,8 @@ export class ManagedSet implements SetOfSlot {
    * known to be complete, so that the override does not cover a later loss.
    */
   private readonly givenUp = new Set<number>();
+  /** Slots whose drives are open, and will serve once the other drives have recorded the arrival. */
+  private readonly arriving = new Set<DriveSlot>();
   private readonly log: Log;
 
   constructor({ slots, resources, background, log, ...shape }: ManagedSetOptions) {
@@ -106,7 +108,9 @@ export class ManagedSet implements SetOfSlot {
     // Drives on one busy disk stall together. None of them can stand in for another.
     const others = this.slots.filter((slot) => slot !== place).map(({ remote, guard }) => remote ?? guard);
     const working = others.filter(({ state, progress }) => state !== "faulty" && progress !== "stalled");
-    return working.length >= needed;
+
+    // Arriving drives count too. Otherwise a hung drive would stay online, and delay each step of their arrival.
+    return working.length + this.arriving.size >= needed;
   }
 
   /** The local drives that have lost records of their commit logs, which the other drives cannot restore. */
@@ -134,7 +138,13 @@ export class ManagedSet implements SetOfSlot {
     if (isRebuilding) this.set.rebuilding.add(position);
     this.forgetLoss(position);
 
-    if (!(await this.hintStore.joins(position, drive, isReplaced))) return false;
+    this.arriving.add(place);
+    try {
+      if (!(await this.hintStore.joins(position, drive, isReplaced))) return false;
+    } finally {
+      this.arriving.delete(place);
+    }
+
     if (!isRebuilding) this.set.rebuilding.delete(position); // the original drive is back in place of its replacement
     return true;
   }
