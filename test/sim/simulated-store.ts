@@ -53,7 +53,7 @@ export interface StoreShape {
   readonly deadlineMs?: number;
   /** The options of each commit log. The default log is small, so that it is applied often. */
   readonly commitLog?: CommitLogSettings;
-  readonly drives?: Partial<Pick<StoreDeps, "allowRootDrive" | "identify">>;
+  readonly drives?: Partial<Pick<StoreDeps, "acceptLaterLoss" | "allowRootDrive" | "identify">>;
 }
 export interface SimulatedStore extends Pick<AssembledStore, "pools" | "background" | "close"> {
   readonly assembled: AssembledStore;

@@ -229,8 +229,12 @@ async function takeReplacement(
 
   const { directory } = found;
   if (directory.kind === "missing") await found.disk.run([step.mkdirPath(found.path, directory.ancestor)]);
-  const root = directory.kind === "present" ? found : await inspectRoot(found);
+  const root = await inspectRoot(found);
   if (root.directory.kind !== "present") return unused(root.problem ?? "its directory cannot be created");
+
+  // The caller may have waited for a hung drive since its inspection. A disk can be mounted or unmounted in that time.
+  const isRemounted = directory.kind === "present" && directory.device !== root.directory.device;
+  if (isRemounted || root.reading.kind !== "unformatted") return unused("it changed while it was being checked");
 
   try {
     await setRebuildFlag(root.disk, root.path);

@@ -1,0 +1,102 @@
+/** A drive is attached while another drive of its set is hung, so every query of the set takes a long time. */
+import { describe, expect, test } from "bun:test";
+import { isFulfilled } from "#base/core/fan-out.ts";
+import { step } from "#base/sys/disk.ts";
+import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
+import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
+import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
+import { codec } from "../managed-store.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { getBytes, putBytes, simulatedStore } from "../simulated-store.ts";
+
+const FOREIGN_DRIVES = ["/f1", "/f2", "/f3", "/f4"];
+const CONTENT = Buffer.from("content");
+
+/** Starts a store, and moves its first `count` drives from `/dN` to `/old-dN`. */
+async function startAndRemove(disk: SimulatedDisk, count: number) {
+  const clock = new SimulatedClock();
+  const store = await simulatedStore(codec, disk, { clock, rng: seededRng(1) }, { drives: { acceptLaterLoss: false } });
+  await store.pools.makeBucket("bucket");
+  await store.background.idle();
+
+  const removed = store.kept.slots.slice(0, count);
+  for (const slot of removed) {
+    await disk.run([step.rename(slot.path, oldPathOf(slot))]);
+    await slot.poll();
+    expect(slot.drive?.endpoint).toBeUndefined();
+  }
+  return { ...store, clock, removed };
+}
+
+function oldPathOf({ path }: DriveSlot): string {
+  return `/old-${path.slice(1)}`;
+}
+
+/** Returns a disk with the drives of another store, and the directory `/empty`. */
+async function diskWithOtherDrives(): Promise<SimulatedDisk> {
+  const disk = SimulatedDisk.create(codec, 1, []);
+  const outside = { clock: new SimulatedClock(), rng: seededRng(2) };
+  const foreign = await simulatedStore(codec, disk, outside, { pools: [FOREIGN_DRIVES] });
+  await foreign.close();
+
+  await disk.run([step.mkdir("/empty")]);
+  return disk;
+}
+
+describe.each([
+  ["another store's drive is refused", "/f1", { state: "faulty", isReplaced: false }],
+  ["a drive from another position is refused", "/old-d2", { state: "faulty", isReplaced: false }],
+  ["the original drive needs no rebuild", "/old-d1", { state: "ok", isReplaced: false }],
+  ["another empty drive is rebuilt", "/empty", { state: "ok", isReplaced: true }],
+] as const)("mounted just before an empty directory is formatted, %s", (_, mounted, expected) => {
+  /** Mounts the drive at the empty `/d1` while `work` waits for the hung `/d4`. */
+  async function mountDuring<T>(disk: SimulatedDisk, clock: SimulatedClock, work: () => Promise<T>): Promise<T> {
+    const resume = disk.fail({ prefix: "/d4", effect: "hang" });
+    const working = work();
+    await clock.advance(WAIT_MS.transfer);
+    expect(isFulfilled(working)).toBe(false);
+
+    await disk.run([step.rmdir("/d1"), step.rename(mounted, "/d1")]);
+    resume();
+    return await working;
+  }
+
+  test("by a running server", async () => {
+    const disk = await diskWithOtherDrives();
+    const { clock, removed } = await startAndRemove(disk, 2);
+    const slot = removed[0] as DriveSlot;
+    await disk.run([step.mkdir("/d1")]);
+    await slot.poll();
+
+    await mountDuring(disk, clock, () => slot.poll());
+    await slot.poll();
+
+    expect({ state: slot.guard.state, isReplaced: slot.isReplaced }).toEqual(expected);
+  });
+
+  test("at startup", async () => {
+    const disk = await diskWithOtherDrives();
+    const { clock, close } = await startAndRemove(disk, 2);
+    await close();
+    await disk.run([step.mkdir("/d1")]);
+
+    const store = await mountDuring(disk, clock, () => simulatedStore(codec, disk, { clock, rng: seededRng(3) }));
+    const slot = store.kept.slots[0] as DriveSlot;
+    await slot.poll();
+
+    expect({ state: slot.guard.state, isReplaced: slot.isReplaced }).toEqual(expected);
+  });
+});
+
+test.each([1, 2])("%d returning drives restore the write quorum after one timeout of the hung drive", async (count) => {
+  const disk = SimulatedDisk.create(codec, 1, []);
+  const { pools, clock, removed } = await startAndRemove(disk, count);
+
+  disk.fail({ prefix: "/d4", effect: "hang" });
+  await disk.run(removed.map((slot) => step.rename(oldPathOf(slot), slot.path)));
+  const { ms } = await timed(clock, Promise.all(removed.map((slot) => slot.poll())), 1_000);
+  expect(ms).toBeLessThan(2 * WAIT_MS.call);
+
+  await timed(clock, putBytes(pools, "key", CONTENT), 100);
+  expect(await getBytes(pools, "key")).toEqual(CONTENT);
+});
