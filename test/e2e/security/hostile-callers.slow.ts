@@ -9,7 +9,7 @@ import { connect, type Socket } from "node:net";
 import { zstdCompressSync } from "node:zlib";
 import { AdminClient } from "../../support/admin-client.ts";
 import { COMPRESSED } from "../../support/compressed-archives.ts";
-import { KEYS, md5, type Options, requestOf, type S3Server, startServer } from "../../support/server.ts";
+import { KEYS, md5, ONE_PROCESS, type Options, requestOf, type S3Server, startServer } from "../../support/server.ts";
 import { tarOf } from "../../support/tar-writer.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { zipOf } from "../../support/zip-writer.ts";
@@ -144,7 +144,8 @@ test.each<[string, Request, number]>([
 
 test("queries that keep the server busy give their decoders back", async () => {
   // A busy query gives back only what its user has more than the waiting one, so the pool needs several decoders.
-  await s3.restart(undefined, { SHERD_MEMLIMIT: "4GiB" });
+  // Each process has its own pool, and all hostile queries are needed to exhaust one pool.
+  await s3.restart(undefined, { ...ONE_PROCESS, SHERD_MEMLIMIT: "4GiB" });
 
   const frame = zstdCompressSync(Buffer.alloc(32 * MIB, "a\n"));
   await s3.call("PUT", "/room/endless", { body: Buffer.concat(new Array<Buffer>(1_000).fill(frame)) });
