@@ -294,7 +294,8 @@ if (IS_LONG)
     await b.server.restart(() => Bun.$`cp -a ${drives} ${backup}`.then(() => undefined));
     await a.s3("PUT", "/new/after-the-backup", { body: "x" });
     await inSync(a);
-    await b.server.restart(() => Bun.$`rm -r ${drives} && mv ${backup} ${drives}`.then(() => undefined));
+    const restore = () => Bun.$`rm -r ${drives} && mv ${backup} ${drives}`.then(() => undefined);
+    await b.server.restart(restore, { SHERD_ACCEPT_COPY: "on" });
 
     const status = async () => {
       const env = { MC_HOST_a: `http://root-a:secret-of-a@127.0.0.1:${a.server.port}` };
