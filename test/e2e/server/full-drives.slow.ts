@@ -123,8 +123,11 @@ longTest("writes that are stuck in the log leave the space that deletes need (ne
   // As if another program had taken the space of the ballast at the instant when it was released.
   for (const name of ["d1", "d2", "d3", "d4"]) rmSync(join(drives.cwd, name, ".minio.sys/sherd/reserve/ballast-0"));
   drives.fill();
-  const plain = await putUntilFull(second.client, "/plain/many", INLINE);
-  await deleteAll(second.client, { plain, versions }, INLINE);
+
+  // Larger objects need a file beside their log record, so a full drive refuses them at once.
+  const plain = await putUntilFull(second.client, "/plain/many", SMALL);
+  expect(plain.length).toBeGreaterThan(0);
+  await deleteAll(second.client, { plain, versions }, SMALL);
 });
 
 longTest(
