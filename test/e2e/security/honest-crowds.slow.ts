@@ -10,7 +10,7 @@ import { S3_ERRORS } from "#api/s3/wire/errors.ts";
 import type { HttpExchange } from "#base/http/server.ts";
 import type { SocketCalls } from "#base/http/socket.ts";
 import { reservePort } from "../../support/reserve-port.ts";
-import { ONE_PROCESS, type Options, requestOf, type S3Server, startServer } from "../../support/server.ts";
+import { ONE_PROCESS, type Options, requestOf, type S3Server, startServer, texts } from "../../support/server.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { bareServer, codec } from "../../unit/base/http/bare-server.ts";
 
@@ -79,6 +79,8 @@ test.each<[string, string, string, Options, number]>([
 ])("more slow %s than memory holds all succeed", async (_, method, path, options, status) => {
   const { head, body } = requestOf(s3, method, path, options);
   const statuses = Array.from({ length: 100 }, () => statusOf(send(s3.port, head)));
+  const messages = new Set<string>();
+  for (const socket of sockets) socket.on("data", (chunk) => messages.add(texts(String(chunk), "Message").join()));
 
   let sentBytes = 0;
   await waitFor("the last piece", () => {
@@ -88,7 +90,7 @@ test.each<[string, string, string, Options, number]>([
     return sentBytes === body.length;
   });
 
-  expect(new Set(await Promise.all(statuses))).toEqual(new Set([status]));
+  expect(new Set(await Promise.all(statuses)), [...messages].join("\n")).toEqual(new Set([status]));
 });
 
 test("more slow zip downloads than there is room for all arrive whole", async () => {

@@ -175,7 +175,7 @@ test("an upload is gone for everybody as soon as its Complete answers [slow]", a
       texts: texts(uploads.text, "UploadId"),
     }).toEqual({ partsCode: "NoSuchUpload", lateCode: "NoSuchUpload", abortCode: "NoSuchUpload", texts: [] });
     const sent = await sending;
-    expect([200, 404]).toContain(sent.status);
+    expect([200, 404], sent.text).toContain(sent.status);
     expect((await s3.call("GET", path)).text).toBe("part");
   };
   await Promise.all(Array.from({ length: IS_LONG ? 24 : 6 }, (_, i) => open(`/bucket/ended-${i}-`)));
