@@ -145,7 +145,7 @@ export class SimulatedDisk implements SharedDisk {
   private constructor(
     private readonly codec: Codec,
     seed: number,
-    private readonly mounts: readonly { readonly path: string; readonly files: SimulatedFiles }[],
+    private mounts: readonly { readonly path: string; readonly files: SimulatedFiles }[],
   ) {
     this.rng = seededRng(seed);
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -220,6 +220,10 @@ export class SimulatedDisk implements SharedDisk {
     const mount = this.mounts.find((m) => m.path === path);
     mount?.files.root.entries.clear();
     mount?.files.root.durableEntries.clear();
+  }
+  /** Detaches a mount. The path then belongs to the file system above. */
+  unmount(path: string): void {
+    this.mounts = this.mounts.filter((mount) => mount.path !== path);
   }
   /** Copies a mount, to be put back later like a drive restored from an older copy. */
   image(path: string): DriveImage {

@@ -1,13 +1,13 @@
 /** A drive is attached while another drive of its set is hung, so every query of the set takes a long time. */
 import { describe, expect, test } from "bun:test";
 import { isFulfilled } from "#base/core/fan-out.ts";
-import { step } from "#base/sys/disk.ts";
+import { Errno, step } from "#base/sys/disk.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
 import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
 import { codec } from "../managed-store.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
-import { getBytes, putBytes, simulatedStore } from "../simulated-store.ts";
+import { DRIVES, getBytes, putBytes, simulatedStore } from "../simulated-store.ts";
 
 const FOREIGN_DRIVES = ["/f1", "/f2", "/f3", "/f4"];
 const CONTENT = Buffer.from("content");
@@ -86,6 +86,31 @@ describe.each([
 
     expect({ state: slot.guard.state, isReplaced: slot.isReplaced }).toEqual(expected);
   });
+});
+
+test.each([
+  ["an empty disk that stays mounted is formatted", false],
+  ["the mount point of an empty disk that is unmounted meanwhile is not formatted", true],
+])("while startup waits for a hung drive, %s", async (_, isUnmounted) => {
+  const disk = SimulatedDisk.create(codec, 1, DRIVES);
+  const { clock, close } = await startAndRemove(disk, 0);
+  await close();
+  disk.wipe("/d1");
+
+  const resume = disk.fail({ prefix: "/d4", effect: "hang" });
+  const starting = simulatedStore(codec, disk, { clock, rng: seededRng(3) }, { drives: { allowRootDrive: false } });
+  await clock.advance(WAIT_MS.transfer);
+  expect(isFulfilled(starting)).toBe(false);
+
+  if (isUnmounted) {
+    disk.unmount("/d1");
+    await disk.run([step.mkdir("/d1")]);
+  }
+  resume();
+  await starting;
+
+  const isEmpty = (await disk.run([step.openRead("/d1/.minio.sys")])).error === Errno.ENOENT;
+  expect(isEmpty).toBe(isUnmounted);
 });
 
 test.each([1, 2])("%d returning drives restore the write quorum after one timeout of the hung drive", async (count) => {
