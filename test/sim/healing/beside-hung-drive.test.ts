@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { isFulfilled } from "#base/core/fan-out.ts";
 import { Errno, step } from "#base/sys/disk.ts";
+import { innerSlotOf } from "#store/storage/drive/paths.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
 import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
@@ -43,22 +44,32 @@ async function diskWithOtherDrives(): Promise<SimulatedDisk> {
   return disk;
 }
 
+/** Calls `change` while `work` waits for the hung `/d4`, and returns the result of `work`. */
+async function changeDuring<T>(
+  disk: SimulatedDisk,
+  clock: SimulatedClock,
+  change: () => Promise<unknown>,
+  work: () => Promise<T>,
+): Promise<T> {
+  const resume = disk.fail({ prefix: "/d4", effect: "hang" });
+  const working = work();
+  await clock.advance(WAIT_MS.transfer);
+  expect(isFulfilled(working)).toBe(false);
+
+  await change();
+  resume();
+  return await working;
+}
+
 describe.each([
   ["another store's drive is refused", "/f1", { state: "faulty", isReplaced: false }],
   ["a drive from another position is refused", "/old-d2", { state: "faulty", isReplaced: false }],
   ["the original drive needs no rebuild", "/old-d1", { state: "ok", isReplaced: false }],
   ["another empty drive is rebuilt", "/empty", { state: "ok", isReplaced: true }],
-] as const)("mounted just before an empty directory is formatted, %s", (_, mounted, expected) => {
-  /** Mounts the drive at the empty `/d1` while `work` waits for the hung `/d4`. */
-  async function mountDuring<T>(disk: SimulatedDisk, clock: SimulatedClock, work: () => Promise<T>): Promise<T> {
-    const resume = disk.fail({ prefix: "/d4", effect: "hang" });
-    const working = work();
-    await clock.advance(WAIT_MS.transfer);
-    expect(isFulfilled(working)).toBe(false);
-
-    await disk.run([step.rmdir("/d1"), step.rename(mounted, "/d1")]);
-    resume();
-    return await working;
+] as const)("mounted after the inspection of its path, %s", (_, mounted, expected) => {
+  function mountDuring<T>(disk: SimulatedDisk, clock: SimulatedClock, work: () => Promise<T>): Promise<T> {
+    const mount = () => disk.run([step.rename("/d1", "/hidden"), step.rename(mounted, "/d1")]);
+    return changeDuring(disk, clock, mount, work);
   }
 
   test("by a running server", async () => {
@@ -88,29 +99,65 @@ describe.each([
   });
 });
 
-test.each([
-  ["an empty disk that stays mounted is formatted", false],
-  ["the mount point of an empty disk that is unmounted meanwhile is not formatted", true],
-])("while startup waits for a hung drive, %s", async (_, isUnmounted) => {
-  const disk = SimulatedDisk.create(codec, 1, DRIVES);
+test.each(["/f1", "/d2", "/empty"])("%s is not opened if it displaces a formatted drive at startup", async (other) => {
+  const disk = await diskWithOtherDrives();
   const { clock, close } = await startAndRemove(disk, 0);
   await close();
-  disk.wipe("/d1");
 
-  const resume = disk.fail({ prefix: "/d4", effect: "hang" });
-  const starting = simulatedStore(codec, disk, { clock, rng: seededRng(3) }, { drives: { allowRootDrive: false } });
-  await clock.advance(WAIT_MS.transfer);
-  expect(isFulfilled(starting)).toBe(false);
+  const mount = () => disk.run([step.rename("/d1", "/hidden"), step.rename(other, "/d1")]);
+  const store = await changeDuring(disk, clock, mount, () => simulatedStore(codec, disk, { clock, rng: seededRng(3) }));
 
-  if (isUnmounted) {
-    disk.unmount("/d1");
-    await disk.run([step.mkdir("/d1")]);
-  }
-  resume();
-  await starting;
+  expect(store.drives[0]?.endpoint).toBeUndefined();
+  expect(store.drives[2]?.endpoint).toBe("/d3");
+});
 
-  const isEmpty = (await disk.run([step.openRead("/d1/.minio.sys")])).error === Errno.ENOENT;
-  expect(isEmpty).toBe(isUnmounted);
+test.each([
+  ["is created on an empty drive", "/empty", 0],
+  ["is not created on another store's drive", "/f1", Errno.ENOENT],
+])("the folder of a resize %s that is mounted during startup", async (_, mounted, expectedError) => {
+  const disk = await diskWithOtherDrives();
+  const clock = new SimulatedClock();
+  const shape = { pools: [DRIVES.map(innerSlotOf)] };
+  await disk.run(DRIVES.map((path) => step.mkdir(path)));
+  const first = await simulatedStore(codec, disk, { clock, rng: seededRng(1) }, shape);
+  await first.close();
+  await disk.run([step.rename("/d1", "/old-d1"), step.mkdir("/d1")]);
+
+  const mount = () => disk.run([step.rmdir("/d1"), step.rename(mounted, "/d1")]);
+  await changeDuring(disk, clock, mount, () => simulatedStore(codec, disk, { clock, rng: seededRng(3) }, shape));
+
+  const { error } = await disk.run([step.openRead(innerSlotOf("/d1"))]);
+  expect(error).toBe(expectedError);
+});
+
+describe.each([
+  ["at its mount point", DRIVES],
+  ["in a subdirectory", DRIVES.map((mountPoint) => `${mountPoint}/data`)],
+  ["in two subdirectories", DRIVES.flatMap((mountPoint) => [`${mountPoint}/a`, `${mountPoint}/b`])],
+])("an empty disk with drives %s", (_, paths) => {
+  test.each([
+    ["is formatted if it stays mounted", false],
+    ["leaves no drive on the root file system if it is unmounted during startup", true],
+  ])("%s", async (_, isUnmounted) => {
+    const disk = SimulatedDisk.create(codec, 1, DRIVES);
+    const clock = new SimulatedClock();
+    const first = await simulatedStore(codec, disk, { clock, rng: seededRng(1) }, { pools: [paths] });
+    await first.close();
+    disk.wipe("/d1");
+
+    const change = async (): Promise<void> => {
+      if (!isUnmounted) return;
+      disk.unmount("/d1");
+      await disk.run([step.mkdir("/d1")]);
+    };
+    const shape = { pools: [paths], drives: { allowRootDrive: false } };
+    await changeDuring(disk, clock, change, () => simulatedStore(codec, disk, { clock, rng: seededRng(3) }, shape));
+
+    for (const path of paths.filter((path) => path.startsWith("/d1"))) {
+      const { error } = await disk.run([step.openRead(`${path}/.minio.sys`)]);
+      expect(error).toBe(isUnmounted ? Errno.ENOENT : 0);
+    }
+  });
 });
 
 test.each([1, 2])("%d returning drives restore the write quorum after one timeout of the hung drive", async (count) => {

@@ -118,21 +118,34 @@ export async function useDrive(
   verdict: DriveVerdict,
   pool: PoolOfSlot,
 ): Promise<DriveOpenResult> {
-  switch (verdict.kind) {
-    case "accepted": {
-      const fault = await unmountedFault(deps, root, verdict.format, pool);
-      if (fault !== null && !isLenient(deps)) return unused(fault);
+  if (verdict.kind === "offline" || verdict.kind === "refused") return unused(await faultOf(deps, root, verdict, pool));
 
-      // An old copy may be just what the operator wants to read.
-      if (fault !== null) deps.warn(`${root.endpoint} is served, but ${fault.reason}. ${fault.advice}`);
-      return await openFormattedDrive(deps, root, verdict.format, await hasRebuildFlag(root.disk, root.path));
-    }
-    case "heal":
-      return await takeReplacement(deps, root, verdict.format, pool);
-    case "offline":
-    case "refused":
-      return unused(await faultOf(deps, root, verdict, pool));
+  // The caller may have waited for a hung drive since its inspection. A disk can be mounted or unmounted in that time.
+  const current = await inspectRoot(root);
+  if (!isSameDrive(root, current)) return unused(current.problem ?? CHANGED);
+
+  const ofOuter = outerRefusal(current, verdict.format);
+  if (ofOuter !== null) return unused(ofOuter);
+  if (verdict.kind === "heal") return await takeReplacement(deps, root, verdict.format, pool);
+
+  const fault = await unmountedFault(deps, root, verdict.format, pool);
+  if (fault !== null && !isLenient(deps)) return unused(fault);
+
+  // An old copy may be just what the operator wants to read.
+  if (fault !== null) deps.warn(`${root.endpoint} is served, but ${fault.reason}. ${fault.advice}`);
+  return await openFormattedDrive(deps, root, verdict.format, await hasRebuildFlag(root.disk, root.path));
+}
+
+const CHANGED = "it changed while it was being checked";
+
+/** Returns whether two inspections of a path found the same drive, or found the same file system without a drive. */
+function isSameDrive(before: Root, now: Root): boolean {
+  if (before.directory.kind === "present") {
+    if (now.directory.kind !== "present" || now.directory.device !== before.directory.device) return false;
   }
+
+  if (before.reading.kind !== "format") return now.reading.kind === "unformatted";
+  return now.reading.kind === "format" && now.reading.format.driveId === before.reading.format.driveId;
 }
 
 /** Why what is at a drive's path would not be used; null = it would be tried. Writes nothing. */
@@ -211,7 +224,7 @@ async function takeReplacement(
 ): Promise<DriveOpenResult> {
   if (deps.isReadOnly === true) return unused("it is empty or missing");
 
-  const refusal = outerRefusal(found, format) ?? (await emptyFault(deps, found, pool));
+  const refusal = await emptyFault(deps, found, pool);
   if (refusal !== null) return unused(refusal);
 
   // Never format a drive that is in the middle of a resize's final renames. Failure: (1) the renames stop while the
@@ -231,10 +244,11 @@ async function takeReplacement(
   if (directory.kind === "missing") await found.disk.run([step.mkdirPath(found.path, directory.ancestor)]);
   const root = await inspectRoot(found);
   if (root.directory.kind !== "present") return unused(root.problem ?? "its directory cannot be created");
+  if (!isSameDrive(found, root)) return unused(CHANGED);
 
-  // The caller may have waited for a hung drive since its inspection. A disk can be mounted or unmounted in that time.
-  const isRemounted = directory.kind === "present" && directory.device !== root.directory.device;
-  if (isRemounted || root.reading.kind !== "unformatted") return unused("it changed while it was being checked");
+  // Device numbers do not reveal every unmount: a missing directory has none, and a bind mount can share the root's.
+  const ofMount = await emptyFault(deps, root, pool);
+  if (ofMount !== null) return unused(ofMount);
 
   try {
     await setRebuildFlag(root.disk, root.path);
