@@ -35,9 +35,10 @@ export function versionName(header: XlHeader): string {
 }
 
 /** Whether this write of a version is among the removals that a drive missed. */
-export function isRemoved({ versionId, writeStamp }: XlHeader, removed: View["removed"]): boolean {
-  const removedAt = removed?.get(versionId);
-  return removedAt !== undefined && writeStamp <= removedAt;
+export function isRemoved(header: XlHeader, removed: View["removed"]): boolean {
+  // The header decodes both fields on first use. Few drives have missed a removal, so the fields are rarely needed.
+  const removedAt = removed?.get(header.versionId);
+  return removedAt !== undefined && header.writeStamp <= removedAt;
 }
 
 /** What the drives are known to have lost. */

@@ -1,6 +1,7 @@
 /** A request for one of many versions does little for the others, and finds what a full decoding finds. */
 import { afterEach, expect, mock, spyOn, test } from "bun:test";
 import { present } from "#base/core/assert.ts";
+import { mergeVersions } from "#store/erasure/protocol/merge-versions.ts";
 import { agreeing } from "#store/erasure/protocol/reconcile-key.ts";
 import { combine, findVersion, indexedById, type LocatedKey } from "#store/erasure/read/locate.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
@@ -76,4 +77,13 @@ test("a change reuses the decoding that readers share, and leaves it as it was",
 
   expect([own.find(removed), own.inlineData(removed)]).toEqual([undefined, undefined]);
   expect([shared.encode(), textOf(shared.inlineData(removed))]).toEqual([file, removed]);
+});
+
+test("a merge makes the text of each id once, and not once for each drive", () => {
+  const file = fileOf(IDS);
+  const views = Array.from({ length: 16 }, (_, drive) => ({ drive, stamp: 1n, meta: XlMeta.decode(file) }));
+  const ids = spyOn(Uint8Array.prototype, "toHex");
+
+  expect(mergeVersions(views, 16, 12).versions).toHaveLength(IDS.length);
+  expect(ids.mock.calls.length).toBeLessThanOrEqual(IDS.length);
 });
