@@ -438,7 +438,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "cluster-replication",
     tier: "nightly",
-    minutes: 15,
+    minutes: 25,
     purpose: "two real clusters that replicate under kills and a cut link",
     ...realCluster(["replication"]),
   },

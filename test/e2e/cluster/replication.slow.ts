@@ -1,6 +1,7 @@
 /** Two clusters replicate a bucket both ways, while clients write to both, nodes are killed and the link is cut. */
 import { expect, test } from "bun:test";
 import { connect, createServer, type Socket } from "node:net";
+import { sum } from "#base/core/sum.ts";
 import { makeVersionedBucket, replicateBucket, type Site } from "../../../scripts/replicate-bucket.ts";
 import { PROGRAM } from "../../support/program.ts";
 import { SECRET, USER } from "../../support/server-process.ts";
@@ -9,7 +10,7 @@ import { waitFor } from "../../support/wait-for.ts";
 import { ALL, contentOf, each, size, TestCluster, tell } from "./test-cluster.ts";
 
 const KEYS = 24;
-const CATCH_UP_SECONDS = 300;
+const PROGRESS_MS = 30_000;
 const SHAPE = { drivesEach: size(4, 2), options: () => ({ program: PROGRAM }) };
 const LOCAL = { "x-minio-source-proxy-request": "false" };
 
@@ -118,6 +119,24 @@ async function lagOf(site: TestCluster, bucket: string, node: number = pick(ALL)
   return { ...(queued.curr as { count: number; bytes: number }), isComplete: isBacklogComplete as boolean };
 }
 
+/** Waits until no site has a backlog. Fails if the backlog stops shrinking, because its rate depends on the machine. */
+async function waitForNoLag(sites: readonly TestCluster[], bucket: string, name: string): Promise<void> {
+  let pending = Number.POSITIVE_INFINITY;
+  let toldMs = performance.now();
+
+  while (pending > 0) {
+    pending = await waitFor(`fewer than ${pending} pending versions (${name})`, async () => {
+      const lags = await Promise.all(sites.map((site) => lagOf(site, bucket)));
+      const count = sum(lags, (lag) => lag.count);
+      return lags.every((lag) => lag.isComplete) && count < pending ? count : null;
+    });
+
+    if (performance.now() - toldMs < PROGRESS_MS) continue;
+    toldMs = performance.now();
+    tell(`${name}: ${pending} versions are pending`);
+  }
+}
+
 async function verify(a: TestCluster, b: TestCluster, bucket: string): Promise<string> {
   const places = [a, b].map((site) => `${site.nodes.urlOf(pick(ALL))}/${bucket}`);
   const env = { SHERD_ROOT_USER: USER, SHERD_ROOT_PASSWORD: SECRET };
@@ -149,12 +168,9 @@ test("two clusters converge after kills and a cut link, and their lag is 0 exact
   /** The link is cut as soon as both say 0, so that nothing can arrive between that and the comparison. */
   const converges = async (name: string, bucket = "both"): Promise<void> => {
     const began = performance.now();
-    await waitFor(`a lag of 0 (${name})`, async () =>
-      (await Promise.all(sites.map((site) => lagOf(site, bucket)))).every((lag) => lag.count === 0 && lag.isComplete),
-    );
+    await waitForNoLag(sites, bucket, name);
     for (const link of links) link.cut();
     const seconds = Math.round((performance.now() - began) / 1000);
-    expect(seconds).toBeLessThanOrEqual(CATCH_UP_SECONDS);
     const verdict = await verify(a, b, bucket);
     expect(verdict).toEndWith("no difference.\n");
     for (const link of links) link.restore();
