@@ -160,6 +160,23 @@ describe.each([
   });
 });
 
+test("startup does not format an empty directory whose device has changed since the inspection", async () => {
+  const disk = SimulatedDisk.create(codec, 1, DRIVES);
+  const { clock, close } = await startAndRemove(disk, 0);
+  await close();
+  disk.wipe("/d1");
+
+  const unmount = async (): Promise<void> => {
+    disk.unmount("/d1");
+    await disk.run([step.mkdir("/d1")]);
+  };
+  // Drives are allowed on the root file system, so only the device number reveals the unmount.
+  const shape = { drives: { allowRootDrive: true } };
+  await changeDuring(disk, clock, unmount, () => simulatedStore(codec, disk, { clock, rng: seededRng(3) }, shape));
+
+  expect(disk.tree("/d1")).toEqual([]);
+});
+
 test.each([1, 2])("%d returning drives restore the write quorum after one timeout of the hung drive", async (count) => {
   const disk = SimulatedDisk.create(codec, 1, []);
   const { pools, clock, removed } = await startAndRemove(disk, count);
