@@ -42,6 +42,14 @@ function damageKey(s3: S3Server, bucket: string, drives: readonly string[]): voi
   }
 }
 
+/** Damages a key's xl.meta and empties its shards. With intact shards, a heal could recover the key. */
+function destroyKey(s3: S3Server, bucket: string, drives: readonly string[]): void {
+  damageKey(s3, bucket, drives);
+
+  const shards = drives.flatMap((drive) => shardFilesIn(join(s3.root, drive, bucket, "key")));
+  for (const shard of shards) writeFileSync(shard, "");
+}
+
 /** The ways to store the content "new" under a path. */
 const WRITES = {
   put: (s3: S3Server, path: string) => s3.call("PUT", path, { body: "new" }),
@@ -172,10 +180,10 @@ async function healBucket(s3: S3Server, bucket: string): Promise<void> {
 }
 
 test.each([
-  ["./d1", ["d1"]],
-  ["./d{1...4}", ["d1", "d2", "d3"]],
-  ["./d{1...4}", ["d1", "d2", "d3", "d4"]],
-])("on %s, a key with damage on %p is reported as lost, and stays listed", async (endpoints, drives) => {
+  ["./d1", ["d1"], damageKey],
+  ["./d{1...4}", ["d1", "d2", "d3"], destroyKey],
+  ["./d{1...4}", ["d1", "d2", "d3", "d4"], damageKey],
+])("on %s, a key with damage on %p is reported as lost, and stays listed", async (endpoints, drives, damage) => {
   const s3 = await startServer({ SHERD_SCRUB_DAYS: "0" }, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), endpoints);
   await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
   const isLost = async (bucket: string) => (await admin(s3, "GET", "lost-versions")).includes(`"${bucket}"`);
@@ -184,12 +192,12 @@ test.each([
   await s3.restart();
 
   // If the key left the listing, `mirror --remove` would delete the key's backup.
-  damageKey(s3, "versioned", drives);
+  damage(s3, "versioned", drives);
   await healBucket(s3, "versioned");
   expect((await s3.call("GET", "/versioned")).text).toContain("<Key>key</Key>");
   await waitFor("the loss that the heal found", () => isLost("versioned"));
 
-  damageKey(s3, "plain", drives);
+  damage(s3, "plain", drives);
   expect((await s3.call("GET", "/plain/key")).status).toBe(503);
   await waitFor("the loss that the read found", () => isLost("plain"));
 
@@ -199,6 +207,22 @@ test.each([
     expect(await isLost(bucket)).toBe(false);
     expect((await s3.call("DELETE", `/${bucket}`)).status).toBe(204);
   }
+});
+
+test("a key with intact shards and one intact xl.meta is recovered, and does not stay listed as lost", async () => {
+  const s3 = await startServer({ SHERD_SCRUB_DAYS: "0" });
+  await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
+  await writeKeys(s3);
+  await s3.halt();
+  await s3.restart();
+
+  // The recovery needs the key indexes, which prove that the three drives had the version.
+  await healBucket(s3, "versioned");
+  damageKey(s3, "versioned", ["d1", "d2", "d3"]);
+  await healBucket(s3, "versioned");
+
+  await waitFor("the content", async () => (await s3.call("GET", "/versioned/key")).text === OLD);
+  await waitFor("no lost versions", async () => (await admin(s3, "GET", "lost-versions")).includes('"versions":[]'));
 });
 
 test("a manual heal records the loss of a damaged key that the key index lacks", async () => {
