@@ -17,7 +17,8 @@ import { shardFilesIn } from "../../support/shard-files.ts";
 import { sha256 } from "../../support/signer.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-const OLD = "old content ".repeat(30_000);
+/** No part of the content repeats, so that shards in the wrong order change the content. */
+const OLD = Array.from({ length: 30_000 }, (_, index) => `old ${index}`.padEnd(12)).join("");
 const MARK = "MARKMARK";
 const BUCKETS = ["plain", "versioned", "suspended", "locked"];
 
@@ -221,7 +222,13 @@ test("a key with intact shards and one intact xl.meta is recovered, and does not
   damageKey(s3, "versioned", ["d1", "d2", "d3"]);
   await healBucket(s3, "versioned");
 
-  await waitFor("the content", async () => (await s3.call("GET", "/versioned/key")).text === OLD);
+  await waitFor("the content", async () => {
+    const { status, text } = await s3.call("GET", "/versioned/key");
+    if (status === 503) return false;
+
+    expect({ status, isIntact: text === OLD }).toEqual({ status: 200, isIntact: true });
+    return true;
+  });
   await waitFor("no lost versions", async () => (await admin(s3, "GET", "lost-versions")).includes('"versions":[]'));
 });
 
