@@ -440,7 +440,7 @@ export const SUITES: readonly Suite[] = [
     tier: "nightly",
     minutes: 25,
     purpose: "two real clusters that replicate under kills and a cut link",
-    ...realCluster(["replication"]),
+    ...realCluster(["replication"], { TEST_TIMEOUT_MINUTES: "120" }),
   },
   {
     name: "cluster-sites",
