@@ -32,7 +32,10 @@ test.each(["tmp", "tmp/.trash"])("uploads and deletes work after .minio.sys/%s i
   await first.client.put("/photos", "");
   await first.client.put("/photos/old", large);
 
-  rmSync(`${cwd}/data/.minio.sys/${folder}`, { recursive: true, maxRetries: 3 });
+  // The server may still be adding and removing files here. rmSync would give up as soon as a file vanishes.
+  const path = `${cwd}/data/.minio.sys/${folder}`;
+  await waitFor("the folder's removal", () => Bun.spawnSync(["rm", "-rf", path]).success);
+
   await waitFor("the trash folder", () => existsSync(`${cwd}/data/.minio.sys/tmp/.trash`));
   expect((await first.client.put("/photos/new", large)).status).toBe(200);
   expect((await first.client.delete("/photos/old")).status).toBe(204);
