@@ -215,6 +215,29 @@ function abandoned(set: ErasureSet, position: number): DriveError {
   return new DriveError("Timeout", `${set.drives[position]?.endpoint} has not responded to the commit`);
 }
 
+/**
+ * Returns an error for each drive that failed the round, or that `termsFor` left out because the drive had not responded
+ * to the read. The errors only explain a failed write to the client and the log.
+ */
+export function driveErrorsOf(set: ErasureSet, { proposal, responses }: FailedRound): readonly DriveError[] {
+  const { reading } = proposal.plan;
+
+  return responses.flatMap((response, position) => {
+    if (response?.ok === false) return [response.error];
+
+    const isUnread = reading !== null && reading.states[position] === undefined;
+    if (response !== NOT_SENT || !isUnread) return [];
+
+    const drive = set.drives[position] ?? null;
+    if (drive === null) return [set.noDrive(position)];
+    if (drive.state === "faulty") return [new DriveError("Faulty", `${drive.endpoint} is offline`)];
+
+    // A replaced drive has responded, but its rebuild has not reached the key.
+    if (set.rebuilding.has(position)) return [];
+    return [new DriveError("Timeout", `${drive.endpoint} has not returned the key's metadata`)];
+  });
+}
+
 /** True if the drive responded with this error. */
 export function hasFailedWith(code: DriveErrorCode, response: RoundResponse | null | undefined): boolean {
   return response?.ok === false && response.error.code === code;
