@@ -32,7 +32,11 @@ const FULL_DISK: ExpectedLog = {
 };
 
 /** When all nodes stop together, the last writes lose their quorum and stay in doubt until the next start. */
-const CLUSTER_STOP = [/^node not connected /, /^request failed .*(offline|not responding)/, /^not flushed /];
+const CLUSTER_STOP = [
+  /^node not connected /,
+  /^request failed .*(offline|not responding|not returning the key's metadata)/,
+  /^not flushed /,
+];
 
 export const ON_ONE_FOLDER: readonly Incident[] = [
   { name: "restart", run: restartAll, required: [/^stopping /], allowed: [] },

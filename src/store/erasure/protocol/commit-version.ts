@@ -78,7 +78,7 @@ import { fenceOtherPool } from "./other-pools.ts";
 import { unmarkPlan } from "./pool-mark.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
-import { driveErrorsOf, type FailedRound, hasFailedWith, isDamaged, sendCommit } from "./send-commit.ts";
+import { type FailedRound, failuresIn, hasFailedWith, isDamaged, sendCommit } from "./send-commit.ts";
 import { addHintsForMissed, settleInBackground } from "./settle-write.ts";
 import { type CommitVote, evaluateCommit, mayHold } from "./tally.ts";
 import { WriteConflict } from "./write-on-read.ts";
@@ -353,15 +353,13 @@ function errorFor(set: ErasureSet, step: NextStep, failed: FailedRound, writeOut
 function failureOf(set: ErasureSet, failed: FailedRound, writeOutcome: WriteOutcome): QuorumError {
   const { proposal, responses, votes } = failed;
   const { plan } = proposal;
-  const reasons = reasonsOf(driveErrorsOf(set, failed));
+  const reasons = reasonsOf(failuresIn(set, failed));
   const refusals = refusalsIn(failed).map(({ reason }) => reason);
 
   const accepted = votes.filter((vote) => vote === "accepted").length;
   const needed = plan.quorums.fastQuorum;
   const blocked = refusals.includes("doubt") ? "; an earlier write of the key is in doubt" : "";
-  const rebuilding = hasEmptyDrive(set, plan.reading) ? "; a replaced drive is still being rebuilt" : "";
-  const why = `${reasons.explanation}${blocked}${rebuilding}`;
-  const explanation = `${accepted} of ${needed} needed drives accepted the write${why}`;
+  const explanation = `${accepted} of ${needed} needed drives accepted the write${reasons.explanation}${blocked}`;
 
   const detail = {
     accepted,

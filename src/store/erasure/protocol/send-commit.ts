@@ -10,6 +10,7 @@ import {
   type Stamp,
 } from "#store/storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
+import type { DriveFailure } from "../set/drive-reasons.ts";
 import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
 import { basisOf } from "./basis.ts";
 import { type CommitPlan, isRemoval } from "./commit-plan.ts";
@@ -215,26 +216,22 @@ function abandoned(set: ErasureSet, position: number): DriveError {
   return new DriveError("Timeout", `${set.drives[position]?.endpoint} has not responded to the commit`);
 }
 
-/**
- * Returns an error for each drive that failed the round, or that `termsFor` left out because the drive had not responded
- * to the read. The errors only explain a failed write to the client and the log.
- */
-export function driveErrorsOf(set: ErasureSet, { proposal, responses }: FailedRound): readonly DriveError[] {
+/** Returns why drives did not accept the change. The reasons only explain a failed write to the client and the log. */
+export function failuresIn(set: ErasureSet, { proposal, responses }: FailedRound): readonly DriveFailure[] {
   const { reading } = proposal.plan;
 
-  return responses.flatMap((response, position) => {
-    if (response?.ok === false) return [response.error];
-
-    const isUnread = reading !== null && reading.states[position] === undefined;
-    if (response !== NOT_SENT || !isUnread) return [];
+  return responses.flatMap((response, position): readonly DriveFailure[] => {
+    if (response === null) return [abandoned(set, position)];
+    if (!response.ok) return [response.error];
 
     const drive = set.drives[position] ?? null;
-    if (drive === null) return [set.noDrive(position)];
-    if (drive.state === "faulty") return [new DriveError("Faulty", `${drive.endpoint} is offline`)];
+    const name = drive?.endpoint ?? `drive ${position + 1}`;
+    if (response.value?.accepted === false) return [{ code: "Refused", message: `${name}: ${response.value.reason}` }];
+    if (response !== NOT_SENT) return [];
 
-    // A replaced drive has responded, but its rebuild has not reached the key.
-    if (set.rebuilding.has(position)) return [];
-    return [new DriveError("Timeout", `${drive.endpoint} has not returned the key's metadata`)];
+    if (drive === null || drive.state === "faulty") return [{ code: "Faulty", message: `${name} is offline` }];
+    const isUnread = reading !== null && reading.states[position] === undefined;
+    return isUnread ? [{ code: "Unread", message: `${name} has not returned the key's metadata` }] : [];
   });
 }
 

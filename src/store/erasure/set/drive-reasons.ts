@@ -2,9 +2,16 @@
  * Summarizes why drives failed, for two audiences: counted by kind for clients, who must never see a server path, and
  * with the drives' own messages for the log (`drives` in the detail of a QuorumError).
  */
-import type { DriveError, DriveErrorCode } from "#store/storage/drive/drive.ts";
+import type { DriveErrorCode } from "#store/storage/drive/drive.ts";
 
-const DESCRIPTIONS: Readonly<Record<DriveErrorCode, string>> = {
+/** Why one drive did not count for a quorum: a DriveError, or one of two reasons that are not errors. */
+export interface DriveFailure {
+  readonly code: DriveErrorCode | "Unread" | "Refused";
+  /** For the log. May contain server paths. */
+  readonly message: string;
+}
+
+const DESCRIPTIONS: Readonly<Record<DriveFailure["code"], string>> = {
   Io: "failing",
   NoSpace: "full",
   ReadOnly: "read-only",
@@ -17,6 +24,9 @@ const DESCRIPTIONS: Readonly<Record<DriveErrorCode, string>> = {
   NotEmpty: "not empty",
   Denied: "not accessible",
   Unsupported: "on a node of another release",
+  // The drive may be slow, failing or being rebuilt. A read does not record which of these applies.
+  Unread: "not returning the key's metadata",
+  Refused: "with another state of the key",
 };
 
 export interface DriveReasons {
@@ -25,7 +35,7 @@ export interface DriveReasons {
   readonly detail: { readonly drives?: string };
 }
 
-export function reasonsOf(errors: readonly DriveError[]): DriveReasons {
+export function reasonsOf(errors: readonly DriveFailure[]): DriveReasons {
   if (errors.length === 0) return { explanation: "", detail: {} };
 
   const counts = new Map<string, number>();
