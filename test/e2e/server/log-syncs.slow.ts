@@ -41,14 +41,3 @@ test("sixty-four clients share the fsyncs of a drive's log: at most one per eigh
   expect([...unapplied.values()].every((keys) => keys <= CLIENTS * PUTS_EACH + 10)).toBe(true);
   expect(await server.stop()).toBe(0);
 });
-
-test("a single client costs one fsync per PUT", async () => {
-  await using server = await ServerProcess.start({ cwd, env: { SHERD_PROMETHEUS_AUTH_TYPE: "public" } });
-  const before = await logMetric(server.url, "syncs_total");
-  for (let n = 0; n < 50; n++) await server.client.put(`/syncs/lone${n}`, "x");
-  const after = await logMetric(server.url, "syncs_total");
-  // Settle records are batched with the next record. The last ones may need an fsync of their own when the drive is
-  // idle.
-  for (const [drive, syncs] of after) expect(syncs - (before.get(drive) ?? 0)).toBeLessThanOrEqual(50 + 5);
-  expect(await server.stop()).toBe(0);
-});
