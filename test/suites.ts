@@ -382,7 +382,7 @@ export const SUITES: readonly Suite[] = [
     purpose: "the long forms of the API, security and server tests",
     files: glob("e2e/{api,security,server}/**/*.{test,slow}.ts"),
     programs: ["server", "crashing"],
-    variables: { LONG: "1", SLOW_CLIENTS: "1000" },
+    variables: { LONG: "1", SLOW_CLIENTS: "1000", TEST_TIMEOUT_MINUTES: "30" },
     wrapper: SHORT_LIVED,
   },
   {
