@@ -6,7 +6,7 @@
  * with a temporary folder mounted noexec, and leaves nothing behind. A codec whose self-test fails is not used.
  */
 
-import { dlopen, FFIType, JSCallback, ptr } from "bun:ffi";
+import { dlopen, FFIType, JSCallback, ptr, toArrayBuffer } from "bun:ffi";
 import { readFileSync, writeSync } from "node:fs";
 import { assert } from "#base/core/assert.ts";
 import embeddedLibrary from "../../../build/libsherd-codec.so" with { type: "file" };
@@ -54,7 +54,8 @@ const SYMBOLS = {
   sherd_pool_stats: { args: [P], returns: VOID },
   sherd_pool_stop: { args: [u32], returns: u32 },
   sherd_read_ahead: { args: [u32], returns: VOID },
-  sherd_large_pages: { args: [P, U], returns: VOID },
+  sherd_large_pages_map: { args: [U], returns: P },
+  sherd_large_pages_deallocator: { args: [], returns: P },
   sherd_read_cached: { args: [P, P, U, U], returns: FFIType.i64_fast },
   sherd_pread_cached: { args: [i32, P, U, U], returns: FFIType.i64_fast },
   sherd_compare_metas: { args: [P, U, P, u32, P], returns: i32 },
@@ -121,7 +122,8 @@ export interface CodecSymbols {
   sherd_pool_stats(out: number): void;
   sherd_pool_stop(waitMs: number): number;
   sherd_read_ahead(bytes: number): void;
-  sherd_large_pages(memory: number, bytes: number): void;
+  sherd_large_pages_map(bytes: number): number | null;
+  sherd_large_pages_deallocator(): number;
   sherd_read_cached(path: number, into: number, capacity: number, rootBytes: number): Int;
   sherd_pread_cached(descriptor: number, into: number, bytes: number, offset: number): Int;
   sherd_compare_metas(slots: number, stride: number, bytes: number, count: number, out: number): number;
@@ -139,6 +141,9 @@ export interface CodecSymbols {
   sherd_download_ticket(download: number): number;
   sherd_download_abandon(download: number, ticket: number): number;
 }
+
+/** `toArrayBuffer` with the two arguments that Bun documents, but does not declare. */
+type AdoptMemory = (address: number, offset: number, bytes: number, context: number, free: number) => ArrayBuffer;
 
 const PAGE_BYTES = 4096;
 const LARGE_PAGE_BYTES = 2 * 1024 * 1024;
@@ -172,14 +177,24 @@ export class Codec {
     return ptr(view) as unknown as number;
   }
 
-  /** Memory for direct I/O, aligned to a page, or to a huge page from 2 MiB on (ADR 0002). */
+  /**
+   * Allocates zeroed memory for direct I/O, aligned to a page, or to a huge page from 2 MiB on (ADR 0002). The memory
+   * is freed when its buffer is collected or detached. Throws a RangeError if no memory is left.
+   */
   diskMemory(bytes: number): Uint8Array {
-    const page = bytes < LARGE_PAGE_BYTES ? PAGE_BYTES : LARGE_PAGE_BYTES;
-    const memory = new Uint8Array(new ArrayBuffer(bytes + page));
-    const start = (page - (this.ptr(memory) % page)) % page;
-    const aligned = memory.subarray(start, start + bytes);
-    this.symbols.sherd_large_pages(this.ptr(aligned), bytes);
-    return aligned;
+    if (bytes >= LARGE_PAGE_BYTES) return this.largePages(bytes);
+
+    const memory = new Uint8Array(new ArrayBuffer(bytes + PAGE_BYTES));
+    const start = (PAGE_BYTES - (this.ptr(memory) % PAGE_BYTES)) % PAGE_BYTES;
+    return memory.subarray(start, start + bytes);
+  }
+
+  private largePages(bytes: number): Uint8Array {
+    const address = this.symbols.sherd_large_pages_map(bytes);
+    if (address === null) throw new RangeError("Out of memory");
+
+    const deallocator = this.symbols.sherd_large_pages_deallocator();
+    return new Uint8Array((toArrayBuffer as AdoptMemory)(address, 0, bytes, bytes, deallocator));
   }
 
   /** Makes a function that native threads may call. It runs on this thread, and lives as long as the codec. */
