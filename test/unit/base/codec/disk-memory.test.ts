@@ -1,13 +1,32 @@
 /** Memory for direct I/O asks for huge pages, and leaves neither memory nor that advice behind (ADR 0002). */
+import { dlopen } from "bun:ffi";
 import { expect, test } from "bun:test";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { loadCodec } from "#base/codec/native.ts";
 import { BlockPool } from "#base/core/memory/block-pool.ts";
 
 const MIB = 1024 * 1024;
 const SIZES = [2 * MIB, 2 * MIB + 1, 4 * MIB - 4096, 4 * MIB + 65_536, 17 * MIB];
-const HAS_HUGE_PAGES = existsSync("/sys/kernel/mm/transparent_hugepage");
+const MADV_HUGEPAGE = 14;
+const PROT_READ_WRITE = 0x3;
+const MAP_PRIVATE_ANONYMOUS = 0x22;
+const HAS_HUGE_PAGES = recordsAdvice();
 const codec = loadCodec();
+
+/** Asks the kernel without the codec. An emulator, or a kernel without huge pages, ignores the advice. */
+function recordsAdvice(): boolean {
+  const { mmap, madvise, munmap } = dlopen("libc.so.6", {
+    mmap: { args: ["ptr", "u64", "i32", "i32", "i32", "i64"], returns: "ptr" },
+    madvise: { args: ["ptr", "u64", "i32"], returns: "i32" },
+    munmap: { args: ["ptr", "u64"], returns: "i32" },
+  }).symbols;
+
+  const address = mmap(null, 4 * MIB, PROT_READ_WRITE, MAP_PRIVATE_ANONYMOUS, -1, 0);
+  madvise(address, 4 * MIB, MADV_HUGEPAGE);
+  const isRecorded = isAdvised(Number(address));
+  munmap(address, 4 * MIB);
+  return isRecorded;
+}
 
 /** Whether the kernel has been advised to use a huge page at this address. */
 function isAdvised(address: number): boolean {
