@@ -41,3 +41,20 @@ test("sixty-four clients share the fsyncs of a drive's log: at most one per eigh
   expect([...unapplied.values()].every((keys) => keys <= CLIENTS * PUTS_EACH + 10)).toBe(true);
   expect(await server.stop()).toBe(0);
 });
+
+// Pauses change a single client's number of fsyncs, which test/sim/storage/sync-count.test.ts therefore checks on a
+// simulated clock. The number of records does not depend on pauses.
+test("a single client's PUT adds only a commit record and a settle record to each log", async () => {
+  await using server = await ServerProcess.start({ cwd, env: { SHERD_PROMETHEUS_AUTH_TYPE: "public" } });
+  const { client } = server;
+  await client.put("/records", "");
+
+  const before = await logMetric(server.url, "records_total");
+  for (let n = 0; n < PUTS_EACH; n++) expect((await client.put(`/records/k${n}`, "x")).status).toBe(200);
+  const after = await logMetric(server.url, "records_total");
+
+  // Background work adds a few records, whereas a second write per request would add at least one record per PUT.
+  expect(after.size).toBe(4);
+  for (const [drive, records] of after) expect(records - (before.get(drive) ?? 0)).toBeLessThan(2.5 * PUTS_EACH);
+  expect(await server.stop()).toBe(0);
+});
