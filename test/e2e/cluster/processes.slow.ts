@@ -1,6 +1,7 @@
 /** Nodes with several processes: workers are killed under load, and the number changes node by node. */
 import { expect, test } from "bun:test";
 import { randomOf } from "../../support/traffic.ts";
+import { waitFor } from "../../support/wait-for.ts";
 import { ALL, pathsOf, size, TestCluster, tell } from "./test-cluster.ts";
 
 const EMPTY_BODY = { headers: { "x-amz-content-sha256": new Bun.CryptoHasher("sha256").digest("hex") } };
@@ -13,7 +14,15 @@ async function restart(cluster: TestCluster, number: number, processes: number):
   expect(await cluster.nodes.node(number).stop()).toBe(0);
   const node = cluster.nodes.spawn(number, withProcesses(processes));
   expect(await node.until(({ event }) => event === "listening")).not.toBeNull();
-  expect((await cluster.insist(number, "GET", "/minio/health/ready")).status).toBe(200);
+
+  // The node is ready once it has caught up with the writes that it missed, which can outlast a client's retries.
+  await waitFor(`node ${number} to be ready`, async () => {
+    const probe = await cluster.client(number).call("GET", "/minio/health/ready", {});
+    return probe.status === 200;
+  });
+
+  // A node that makes no progress for five minutes reports ready too.
+  expect(node.log().map(({ event }) => event)).not.toContain("node ready with lagging drives");
 }
 
 test("workers that are killed under load are restarted, and nothing is lost", async () => {
