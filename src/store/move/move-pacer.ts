@@ -45,8 +45,11 @@ export class MovePacer {
     const burst = this.deps.keyPacer.hasClients() ? 0 : rate * BURST_SECONDS;
     const untilMs = nowMs + this.bucket.tokens.spend(bytes, rate, nowMs, burst);
 
-    while (clock.elapsedMs() < untilMs && bytesPerSecond() === rate) {
-      await clock.sleep(Math.ceil(Math.min(RECHECK_MS, untilMs - clock.elapsedMs())), signal);
+    while (bytesPerSecond() === rate) {
+      const leftMs = untilMs - clock.elapsedMs();
+      if (leftMs <= 0) return;
+
+      await clock.sleep(Math.ceil(Math.min(RECHECK_MS, leftMs)), signal);
     }
   }
 }
