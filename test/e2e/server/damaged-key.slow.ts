@@ -83,6 +83,20 @@ async function damageAndOverwrite(s3: S3Server, drives: readonly string[], write
   }
 }
 
+/** Returns the buckets in which a version of `key` can be downloaded with the old content. */
+async function bucketsWithOldVersion(s3: S3Server): Promise<readonly string[]> {
+  const found = new Set<string>();
+  for (const bucket of BUCKETS) {
+    const listing = await s3.call("GET", `/${bucket}`, { query: "versions=" });
+
+    for (const [, versionId] of listing.text.matchAll(/<VersionId>(.*?)</g)) {
+      const { text } = await s3.call("GET", `/${bucket}/key`, { query: `versionId=${versionId}` });
+      if (text === OLD) found.add(bucket);
+    }
+  }
+  return [...found];
+}
+
 async function problemsOf(s3: S3Server): Promise<string> {
   const text = await admin(s3, "GET", "sherd/summary");
   return JSON.stringify(STATUS_SUMMARY.parse(JSON.parse(text)).problems);
@@ -108,9 +122,13 @@ test.each([
   // The unversioned object was overwritten as the client asked, so only three buckets have remains.
   const quarantine = join(s3.root, "d1/.minio.sys/sherd/quarantine");
   const kept = [...new Bun.Glob("*/data/part.1").scanSync({ cwd: quarantine, absolute: true })];
-  expect(kept).toHaveLength(3);
-  expect(kept.some((path) => readFileSync(path).equals(shard))).toBe(true);
-  expect(await problemsOf(s3)).toContain("The quarantine holds the remains of 3 object versions");
+
+  // If one xl.meta is intact, a background heal can recover a key before the write, which then quarantines nothing.
+  const recovered = await bucketsWithOldVersion(s3);
+  expect(kept.length).toBeGreaterThanOrEqual(3 - recovered.length);
+  expect(kept.length).toBeLessThanOrEqual(3);
+  expect(recovered.includes("locked") || kept.some((path) => readFileSync(path).equals(shard))).toBe(true);
+  expect(await problemsOf(s3)).toContain(`The quarantine holds the remains of ${kept.length} object version`);
 });
 
 test("a conditional multipart upload leaves a damaged key alone, because its condition cannot be checked", async () => {
