@@ -6,8 +6,9 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { z } from "zod";
 import { PEER_TOPIC } from "#base/core/peers.ts";
-import { encodeMessage } from "#base/core/rpc-topic.ts";
+import { decodeMessage, encodeMessage } from "#base/core/rpc-topic.ts";
 import type { CallClient } from "#store/cluster/call-client.ts";
 import { clusterKey } from "#store/cluster/proof.ts";
 import { RemoteNode } from "#store/cluster/remote-node.ts";
@@ -75,7 +76,10 @@ class Attacker {
     const { node, nodes } = this;
     if (node.calls?.isOpen !== true) {
       const dialled = await dialNode(node, { host: nodes.hostOf(1), port: nodes.port, trust: null }, options);
-      if (!dialled.ok) throw new Error(`the node is gone after ${this.last}: ${nodes.node(1).errorText.value}`);
+      if (!dialled.ok) {
+        const reason = `${dialled.error.message}\n${nodes.node(1).errorText.value}`;
+        throw new Error(`the node has ended or hangs after ${this.last}: ${reason}`);
+      }
     }
     return node.calls as CallClient;
   }
@@ -103,10 +107,12 @@ class Attacker {
     return ok;
   }
 
-  async request(topic: number, request: Uint8Array): Promise<void> {
+  /** Returns the response, or null if the node has refused the request or has not responded. */
+  async request(topic: number, request: Uint8Array): Promise<Uint8Array | null> {
     const lane = await this.lane();
     this.last = `question ${topic}: ${Buffer.from(request).toString().slice(0, 200)}`;
-    await lane.request(topic, { request, from: "\0", isQuick: true });
+    const response = await lane.request(topic, { request, from: "\0", isQuick: true });
+    return response.ok ? response.value : null;
   }
 
   close(): void {
@@ -160,6 +166,36 @@ function oddJson(sample: unknown): unknown[] {
   ];
 }
 
+const SPEED_TESTS = [
+  { kind: "drive", blockBytes: 4096, fileBytes: 4096, isSerial: false },
+  { kind: "net", durationMs: 1 },
+  { kind: "object", bucket: "bucket", sizeBytes: 1, workers: 1, keysEach: 1, durationMs: 1 },
+] as const;
+const SPEED_RESPONSE = z.object({ result: z.unknown() });
+
+/**
+ * Starts each kind of speed test with each odd number, and cancels the speed test. A node runs one speed test at a
+ * time and ignores other requests meanwhile, so each speed test must end before the next is sent.
+ */
+async function sendOddSpeedTests(attacker: Attacker): Promise<void> {
+  const specs = SPEED_TESTS.flatMap((spec) => {
+    const numeric = Object.entries(spec).filter(([, value]) => typeof value === "number");
+    return numeric.flatMap(([name]) => [...ODD_NUMBERS, 0.5].map((odd) => ({ ...spec, [name]: odd })));
+  });
+
+  for (const [index, spec] of specs.entries()) {
+    const request = encodeMessage({ id: `odd ${index}`, spec, cancel: true });
+
+    await waitFor(`the end of the speed test ${JSON.stringify(spec)}`, async () => {
+      const response = await attacker.request(PEER_TOPIC.speedTest, request);
+      if (response === null) return true;
+
+      const result = JSON.stringify(decodeMessage(response, SPEED_RESPONSE)?.result);
+      return result !== "null" && !result.includes("another speed test");
+    });
+  }
+}
+
 test("no call of a peer crashes a node, or touches a file outside of its drives", async () => {
   const program = [process.execPath, join(import.meta.dir, "topic-printing-server.ts")];
   const env = { SHERD_CLUSTER_SECRET: SECRET };
@@ -197,6 +233,7 @@ test("no call of a peer crashes a node, or touches a file outside of its drives"
   expect(samples.length).toBeGreaterThan(5);
   for (const { topic, request } of samples)
     for (const odd of sampled(oddJson(request))) await attacker.request(topic as number, encodeMessage(odd));
+  await sendOddSpeedTests(attacker);
   for (const topic of Object.values(PEER_TOPIC))
     for (const bytes of [[], [0x92, 0, 0], [0x92, 0x7f, 0x7f], [0x92, 0x92, 0, 0, 0xc4, 1, 0x7b]])
       await attacker.request(topic, new Uint8Array(bytes));

@@ -10,23 +10,20 @@ import { usableSpaceOf } from "#store/erasure/pools/set-space.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { durationMsOf, streamReply, withKeepAlive } from "../live-operations.ts";
-import type { Phase, SpeedResult, SpeedSpec } from "./speed-tests.ts";
+import { DURATION_MS_MAX, type Phase, SPEED_RANGES, type SpeedResult, type SpeedSpec } from "./speed-tests.ts";
 
 const KIB = 2 ** 10;
 const MIB = 2 ** 20;
-const GIB = 2 ** 30;
 
-const DURATION_MS = { fallback: 10_000, max: 600_000 };
-/** Bounds the time that the cleanup takes. */
-const KEYS_EACH_MAX = 1_000;
+const DURATION_MS = { fallback: 10_000, max: DURATION_MS_MAX };
 /** The share of the free space that the object test may fill. */
 const FREE_SHARE_MAX = 0.25;
 
 export function driveSpeed(call: AdminCall): Promise<AdminReply<"POST speedtest/drive">> {
   call.requireWritable();
 
-  const blockBytes = numberOf(call, "blocksize", { fallback: 4 * MIB, min: 4 * KIB, max: 64 * MIB });
-  const fileBytes = numberOf(call, "filesize", { min: blockBytes, max: 1024 * GIB });
+  const blockBytes = numberOf(call, "blocksize", { ...SPEED_RANGES.blockBytes, fallback: 4 * MIB });
+  const fileBytes = numberOf(call, "filesize", { ...SPEED_RANGES.fileBytes, min: blockBytes });
   if (blockBytes % (4 * KIB) !== 0) throw new AdminError("InvalidArgument", "blocksize must be a multiple of 4 KiB.");
 
   const { version } = call.context.server;
@@ -69,8 +66,8 @@ export function netSpeed(call: AdminCall): Promise<AdminReply<"POST speedtest/ne
 export async function objectSpeed(call: AdminCall): Promise<AdminReply<"POST speedtest/object">> {
   const { pools, peers, objects, rng } = call.node;
   const { server } = call.context;
-  const sizeBytes = numberOf(call, "size", { min: 1, max: 5 * GIB });
-  const workers = numberOf(call, "concurrent", { fallback: 32, min: 1, max: 256 });
+  const sizeBytes = numberOf(call, "size", SPEED_RANGES.sizeBytes);
+  const workers = numberOf(call, "concurrent", { ...SPEED_RANGES.workers, fallback: 32 });
   const durationMs = durationOf(call);
 
   if (call.optional("bucket") !== "") {
@@ -85,7 +82,7 @@ export async function objectSpeed(call: AdminCall): Promise<AdminReply<"POST spe
 
   const bytesAtOnce = sizeBytes * workers * peers.place.count;
   const { freeBytes } = await usableSpaceOf(pools);
-  const keysEach = Math.min(KEYS_EACH_MAX, Math.floor((FREE_SHARE_MAX * freeBytes) / bytesAtOnce));
+  const keysEach = Math.min(SPEED_RANGES.keysEach.max, Math.floor((FREE_SHARE_MAX * freeBytes) / bytesAtOnce));
   if (keysEach === 0) {
     throw new AdminError(
       "XMinioSpeedtestInsufficientCapacity",

@@ -11,19 +11,44 @@ import type { Clock } from "#base/sys/clock.ts";
 const POLL_MS = 200;
 const LEASE_MS = 5_000;
 
+const KIB = 2 ** 10;
+const MIB = 2 ** 20;
+const GIB = 2 ** 30;
+
+/** The ranges of a speed test's parameters, which size its buffers and loops. They apply to clients and to peers. */
+export const SPEED_RANGES = {
+  blockBytes: { min: 4 * KIB, max: 64 * MIB },
+  fileBytes: { min: 4 * KIB, max: 1024 * GIB },
+  sizeBytes: { min: 1, max: 5 * GIB },
+  workers: { min: 1, max: 256 },
+  /** The maximum bounds the time that the cleanup takes. */
+  keysEach: { min: 1, max: 1_000 },
+} as const;
+export const DURATION_MS_MAX = 600_000;
+
 const count = z.number().nonnegative();
 const text = z.string();
+const durationMs = count.max(DURATION_MS_MAX);
+
+function integerIn({ min, max }: { readonly min: number; readonly max: number }): z.ZodInt {
+  return z.int().min(min).max(max);
+}
 
 const SPEC = z.discriminatedUnion("kind", [
-  z.object({ kind: z.literal("drive"), blockBytes: count, fileBytes: count, isSerial: z.boolean() }),
-  z.object({ kind: z.literal("net"), durationMs: count }),
+  z.object({
+    kind: z.literal("drive"),
+    blockBytes: integerIn(SPEED_RANGES.blockBytes),
+    fileBytes: integerIn(SPEED_RANGES.fileBytes),
+    isSerial: z.boolean(),
+  }),
+  z.object({ kind: z.literal("net"), durationMs }),
   z.object({
     kind: z.literal("object"),
     bucket: text,
-    sizeBytes: count,
-    workers: count,
-    keysEach: count,
-    durationMs: count,
+    sizeBytes: integerIn(SPEED_RANGES.sizeBytes),
+    workers: integerIn(SPEED_RANGES.workers),
+    keysEach: integerIn(SPEED_RANGES.keysEach),
+    durationMs,
   }),
 ]);
 export type SpeedSpec = z.infer<typeof SPEC>;
