@@ -29,6 +29,7 @@ export function untilNextTick(clock: Pick<Clock, "nowMs">, periodMs: number): nu
   return leftMs < periodMs / 10 ? leftMs + periodMs : leftMs;
 }
 
+/** The longest delay of `setTimeout`, about 25 days. A timer with a longer delay would fire at once. */
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
 /** Returns the system clock, with real timers. */
@@ -59,10 +60,20 @@ export function realClock(): Clock {
     },
     yieldNow: () => new Promise((resolve) => setImmediate(resolve)),
     after(ms, run) {
-      assert(ms >= 0 && ms <= TIMER_MAX_MS, "a timer is in range");
+      assert(ms >= 0, "a delay is not negative");
+      if (ms > TIMER_MAX_MS) return afterLongDelay(clock, ms, run);
+
       const timer = setTimeout(run, ms);
       return () => clearTimeout(timer);
     },
   };
   return clock;
+}
+
+/** Chains timers. Settings can cause such a delay, for example a bandwidth limit of a few bytes per second. */
+function afterLongDelay(clock: Clock, ms: number, run: () => void): () => void {
+  let cancel = clock.after(TIMER_MAX_MS, () => {
+    cancel = clock.after(ms - TIMER_MAX_MS, run);
+  });
+  return () => cancel();
 }

@@ -75,6 +75,7 @@ const EXCEPTIONS: readonly Exception[] = [
     reason: "it reports how long a bug stayed hidden",
   },
   { path: "test/support/server-process.ts", rules: ["sleep"], reason: "a hung server is reported with its log" },
+  { path: "test/unit/base/sys/clock.test.ts", rules: ["sleep"], reason: "it runs the system clock on fake timers" },
 ];
 
 /** Returns the violations in a file of `test/`. Comments and strings are not examined. */
