@@ -49,10 +49,10 @@ export const MAINTENANCE_OPTIONS = {
     flag: "scrub-bandwidth",
     env: "SCRUB_BANDWIDTH",
     isOurs: true,
-    schema: optionalSizeBytes,
+    schema: optionalSizeBytes.transform((bytes) => bytes || null), // a rate of 0 would stop the scrub unnoticed
     fallback: "",
     value: "SIZE",
-    help: "maximum bytes per second that the scrub reads from a set; default: the rate that --scrub-days needs",
+    help: "maximum bytes per second that the scrub reads from a set; default or 0: the rate that --scrub-days needs",
   }),
   moveBytesPerSecond: row({
     flag: "move-bandwidth",

@@ -257,6 +257,12 @@ describe("values", () => {
     });
   });
 
+  test("a scrub bandwidth of 0 means the default, because that rate would stop the scrub", () => {
+    expect(serverOptions(["--scrub-bandwidth", "0"]).scrubBytesPerSecond).toBeNull();
+    expect(serverOptions([], { SHERD_SCRUB_BANDWIDTH: "0MiB" }).scrubBytesPerSecond).toBeNull();
+    expect(serverOptions(["--scrub-bandwidth", "1KiB"]).scrubBytesPerSecond).toBe(1024);
+  });
+
   test("MinIO's environment is understood", () => {
     const options = serverOptions(["--console-address", ":9001", "-S", "/certs"], {
       MINIO_ROOT_USER: "root-s4",
