@@ -97,6 +97,17 @@ async function bucketsWithOldVersion(s3: S3Server): Promise<readonly string[]> {
   return [...found];
 }
 
+/** Returns the shards in the first drive's quarantine, each with the bucket that the shard came from. */
+function quarantinedShards(s3: S3Server): readonly { readonly bucket: string; readonly bytes: Buffer }[] {
+  const quarantine = join(s3.root, "d1/.minio.sys/sherd/quarantine");
+  const paths = new Bun.Glob("*/data/part.1").scanSync({ cwd: quarantine, absolute: true });
+
+  return Array.from(paths, (path) => {
+    const { bucket } = JSON.parse(readFileSync(join(path, "../../version.json"), "utf8"));
+    return { bucket, bytes: readFileSync(path) };
+  });
+}
+
 async function problemsOf(s3: S3Server): Promise<string> {
   const text = await admin(s3, "GET", "sherd/summary");
   return JSON.stringify(STATUS_SUMMARY.parse(JSON.parse(text)).problems);
@@ -114,20 +125,23 @@ test.each([
   const s3 = await startServer({}, mkdtempSync(join(tmpdir(), "sherd-damaged-key-")), endpoints);
   await using _ = { [Symbol.asyncDispose]: () => s3.stop() };
   await writeKeys(s3);
-  const shard = readFileSync(shardFilesIn(join(s3.root, "d1/locked/key"))[0] ?? "");
+  const shardOf = (bucket: string): Buffer => readFileSync(shardFilesIn(join(s3.root, "d1", bucket, "key"))[0] ?? "");
+  const shards = new Map(["versioned", "suspended", "locked"].map((bucket) => [bucket, shardOf(bucket)]));
 
   await damageAndOverwrite(s3, drives, write);
   await s3.restart();
 
-  // The unversioned object was overwritten as the client asked, so only three buckets have remains.
-  const quarantine = join(s3.root, "d1/.minio.sys/sherd/quarantine");
-  const kept = [...new Bun.Glob("*/data/part.1").scanSync({ cwd: quarantine, absolute: true })];
+  // The unversioned object was overwritten as the client asked, so its bucket has no remains.
+  const kept = quarantinedShards(s3);
+  expect(kept.map(({ bucket }) => bucket)).not.toContain("plain");
 
   // If one xl.meta is intact, a background heal can recover a key before the write, which then quarantines nothing.
   const recovered = await bucketsWithOldVersion(s3);
-  expect(kept.length).toBeGreaterThanOrEqual(3 - recovered.length);
-  expect(kept.length).toBeLessThanOrEqual(3);
-  expect(recovered.includes("locked") || kept.some((path) => readFileSync(path).equals(shard))).toBe(true);
+  for (const [bucket, shard] of shards) {
+    const isKept = kept.filter((one) => one.bucket === bucket).map(({ bytes }) => bytes.equals(shard));
+    const isRecoveredInstead = isKept.length === 0 && recovered.includes(bucket);
+    if (!isRecoveredInstead) expect({ bucket, isKept }).toEqual({ bucket, isKept: [true] });
+  }
   expect(await problemsOf(s3)).toContain(`The quarantine holds the remains of ${kept.length} object version`);
 });
 
