@@ -104,9 +104,13 @@ test("MinIO's unit sets variables in the environment and on the command line, an
       NOTIFY_SOCKET: `@sherd-test-${process.pid}`,
     },
   });
-  const [starting, ready] = supervisor.received();
-  expect(starting).toContain("EXTEND_TIMEOUT_USEC=");
-  expect(ready).toStartWith("READY=1\n");
+
+  // A slow start extends the timeout several times.
+  const states = supervisor.received();
+  expect(states.pop()).toStartWith("READY=1\n");
+  expect(states.length).toBeGreaterThan(0);
+  for (const state of states) expect(state).toContain("EXTEND_TIMEOUT_USEC=");
+
   await expectOpenTo(server, "unit-root", "unit-secret");
   expect(await server.stop()).toBe(0);
   expect(supervisor.received().join("\n")).toStartWith("STOPPING=1\n");
