@@ -81,7 +81,7 @@ async function listing(cluster: TestCluster, node: number): Promise<string[]> {
   for (let after = ""; ; ) {
     const query = `list-type=2&start-after=${encodeURIComponent(after)}`;
     const { status, text } = await cluster.insist(node, "GET", "/still", { query });
-    expect(status).toBe(200);
+    expect(status, text).toBe(200);
     for (const [row = "", key = ""] of text.matchAll(/<Contents><Key>([^<]*).*?<\/Contents>/g)) {
       rows.push(row);
       after = key;
