@@ -309,7 +309,8 @@ class Repair {
       setSalt(record, found.salt);
       sealRecords(record, next);
       next++;
-      fill += raw.length;
+      // The last record of a truncated segment may lack its padding, but the next record must still be aligned.
+      fill += paddedLength(raw.length);
     };
 
     // Write at least one record. Crash: (1) the old segments are moved aside; (2) the repair is interrupted before the

@@ -193,3 +193,33 @@ test("a segment shorter than its checkpoint does not prevent a start, and is rep
     tag: "t-k1",
   });
 });
+
+test("a segment that is truncated within a record's padding loses no record of a later segment", async () => {
+  // Eight consecutive sizes give the first record every possible amount of padding.
+  for (let size = 1_500; size < 1_508; size++) {
+    const running = simulatedDisk();
+    const drive = await openDrive(running);
+    must(await drive.makeBucket("bucket"));
+    await running.run([step.writeFile(`${ROOT}/.minio.sys/format.json`, new TextEncoder().encode("{}"))]);
+
+    // The fillers push the last key into the second segment.
+    await write(drive, "k1", 1n, "t-k1", size);
+    for (let i = 0; i < 10; i++) await write(drive, `filler-${i}`, BigInt(i + 2), "filler", size);
+    await write(drive, "k5", 20n, "t-k5", size);
+
+    const segment = await bytesOf(running, SEGMENT);
+    const start = await startOf(running, "k1");
+    const length = new DataView(segment.buffer).getUint32(start, true);
+
+    for (let end = start + length; end <= start + paddedLength(length); end++) {
+      const disk = running.fork(end);
+      await disk.run([step.writeFile(SEGMENT, segment.slice(0, end))]);
+
+      const report = await repair(disk);
+      expect(report.lost).toHaveLength(1);
+
+      const tags = await tagsOf(disk);
+      expect({ size, end, tags }).toEqual({ size, end, tags: ["t-k1", null, null, null, "t-k5"] });
+    }
+  }
+});
