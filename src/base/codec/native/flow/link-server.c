@@ -48,7 +48,7 @@ static int open_for(const struct link_request *request, const struct named_file 
 
     const int flags = O_WRONLY | (request->flags & LINK_CREATE ? O_CREAT : 0);
     const int fd = open_beneath(file, flags | O_DIRECT);
-    return fd == -EINVAL ? open_beneath(file, flags) : fd;
+    return refuses_direct(-fd) ? open_beneath(file, flags) : fd;
 }
 
 /* ---- reads */

@@ -6,7 +6,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/uio.h>
+#include <unistd.h>
 
 #ifndef RWF_NOWAIT
 #define RWF_NOWAIT 0x00000008
@@ -82,17 +84,37 @@ int read_frames(const struct frame *frames, uint32_t count, uint64_t shard_bytes
     return 0;
 }
 
+bool refuses_direct(int error) { return error == EINVAL || error == EOPNOTSUPP; }
+
+/* Opens the file again without O_DIRECT, under the same descriptor. */
+static int reopen_without_direct(int fd) {
+    char path[32];
+    snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    const int plain = open(path, O_WRONLY | O_CLOEXEC);
+    if (plain < 0) return errno;
+
+    const int error = dup3(plain, fd, O_CLOEXEC) < 0 ? errno : 0;
+    close(plain);
+    return error;
+}
+
 static int write_through_cache(int fd, const uint8_t *from, uint64_t bytes, uint64_t offset) {
     const int flags = fcntl(fd, F_GETFL);
     if (flags < 0 || fcntl(fd, F_SETFL, flags & ~O_DIRECT) != 0) return errno;
-    return write_fully(fd, from, bytes, offset);
+
+    int error = write_fully(fd, from, bytes, offset);
+    if (!refuses_direct(error)) return error;
+
+    /* fcntl does not reach the descriptor that a FUSE program, such as mergerfs, has opened with our flags. */
+    error = reopen_without_direct(fd);
+    return error ? error : write_fully(fd, from, bytes, offset);
 }
 
 int write_direct(int fd, const uint8_t *from, uint64_t bytes, uint64_t offset) {
     const uint64_t whole = bytes / DIRECT_PAGE * DIRECT_PAGE;
 
     int error = write_fully(fd, from, whole, offset);
-    if (error == EINVAL) return write_through_cache(fd, from, bytes, offset);
+    if (refuses_direct(error)) return write_through_cache(fd, from, bytes, offset);
     if (error || whole == bytes) return error;
 
     error = write_through_cache(fd, from + whole, bytes - whole, offset + whole);

@@ -24,6 +24,9 @@ struct read_ahead {
 int read_frames(const struct frame *frames, uint32_t count, uint64_t shard_bytes, uint64_t offset,
                 struct read_ahead *ahead, struct gate *gate);
 
+/* True for the errors with which file systems refuse O_DIRECT, when a file is opened or when it is written. */
+bool refuses_direct(int error);
+
 /* Writes to a file that was opened with O_DIRECT, at an offset of whole pages. A last part of a page goes through the
    page cache, and so does everything if the file system or the alignment of `from` demands it. */
 int write_direct(int fd, const uint8_t *from, uint64_t bytes, uint64_t offset);
