@@ -4,7 +4,8 @@
  * starts on each of these images. Acknowledged changes are there, those in flight are in their old or new state, and a
  * second start finds the same.
  *
- * CRASH_STRIDE=1 tries every step (`make test SUITE=crash-points`), the default every 17th.
+ * CRASH_STRIDE=1 tries every step (`make test SUITE=crash-points`), the default every 17th. The long form
+ * also runs on file systems on which syncfs does nothing.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
@@ -12,7 +13,7 @@ import { Op } from "#base/sys/disk.ts";
 import { IS_LONG } from "../support/long-form.ts";
 import { SimulatedClock, seededRng, seedsToRun } from "../support/seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
-import type { CrashOrder } from "./simulated-files.ts";
+import type { CrashOrder, SyncMode } from "./simulated-files.ts";
 import {
   DRIVES,
   deleteKey,
@@ -76,8 +77,9 @@ async function placeAndUnlink(store: SimulatedStore, key: string, allowed: Allow
  * Records the run of a seed, which is always the same, and examines the steps that leave `rest` when divided by
  * `STRIDE`.
  */
-async function recorded(seed: number, rest: number): Promise<{ points: Point[]; kinds: Set<number> }> {
+async function recorded(seed: number, rest: number, mode: SyncMode): Promise<{ points: Point[]; kinds: Set<number> }> {
   const disk = SimulatedDisk.create(codec, seed, DRIVES);
+  disk.setSyncMode(mode);
   const store = await simulatedStore(codec, disk, { clock: new SimulatedClock(START_MS), rng: seededRng(seed) });
   await store.pools.makeBucket("bucket");
   const allowed: Allowed = new Map(KEYS.map((key) => [key, [null]]));
@@ -133,12 +135,18 @@ async function evaluate({ step, allowed, images }: Point, seed: number): Promise
   }
 }
 
-test.each(seedsToRun(IS_LONG ? 2 : 1))(
-  "what was acknowledged survives a cut before every step of a recorded run, seed %p",
-  async (seed) => {
+const SEEDS = seedsToRun(IS_LONG ? 2 : 1);
+const OTHER_MODES: readonly SyncMode[] = IS_LONG ? ["remote", "fuse"] : [];
+
+test.each([
+  ...SEEDS.map((seed) => ["local", seed] as const),
+  ...OTHER_MODES.map((mode) => [mode, SEEDS[0] as number] as const),
+])(
+  "what was acknowledged survives a cut before every step of a recorded run on %s file systems, seed %p",
+  async (mode, seed) => {
     let points = 0;
     for (let pass = 0; pass < PASSES; pass++) {
-      const run = await recorded(seed, (seed * 5 + pass) % STRIDE);
+      const run = await recorded(seed, (seed * 5 + pass) % STRIDE, mode);
       for (const point of run.points) await evaluate(point, seed);
       points += run.points.length;
       const wanted = [Op.pwrite, Op.fdatasync, Op.syncfs, Op.rename, Op.place, Op.link, Op.unlink];

@@ -13,6 +13,7 @@ import { seedsToRun } from "../support/seeded.ts";
 import { NodeClock } from "./cluster/simulated-time.ts";
 import { type Machine, newMachine, startNode, untilDrained } from "./resizing-node.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
+import type { SyncMode } from "./simulated-files.ts";
 import { getBytes, mounts, putBytes } from "./simulated-store.ts";
 
 const codec = loadCodec();
@@ -33,6 +34,7 @@ const RESIZES = [
   { from: "/d{1...4}", to: "/d{1...3}", drives: 3, isTurnedBack: false },
   { from: "/d{1...3}", to: "/d{1...2}", drives: 2, isTurnedBack: true },
 ];
+const MODES: readonly SyncMode[] = ["local", "remote", "fuse"];
 type Resize = (typeof RESIZES)[number];
 
 async function fill(machine: Machine, argument: string): Promise<void> {
@@ -46,9 +48,10 @@ async function addOwnFiles({ disk }: Machine): Promise<void> {
   for (const name of OWN_FILES) {
     const path = `/d1/${name}`;
     const folder = step.mkdirPath(path.slice(0, path.lastIndexOf("/")), "/d1");
-    const { error } = await disk.run([folder, step.writeFile(path, Buffer.from("mine")), step.syncfs("/d1")]);
+    const { error } = await disk.run([folder, step.writeFile(path, Buffer.from("mine"))]);
     expect(error).toBe(0);
   }
+  disk.fileSystem("/d1").syncAll();
 }
 
 /** Runs the resize to its end. Returns the disk as a power cut before some steps of the renames would leave it. */
@@ -93,10 +96,16 @@ async function check(machine: Machine, { to, drives }: Resize, where: string): P
   expect([where, lost, log.includes("warn resize cleanup failed on a drive")]).toEqual([where, [], false]);
 }
 
-test.each(seedsToRun(1).flatMap((seed) => RESIZES.map((resize) => [resize.from, seed, resize] as const)))(
-  "the last renames of a resize from %s survive a cut before every step, seed %p",
-  async (_, seed, resize) => {
+/** The short form runs only the first resize on the file systems whose syncfs does nothing. */
+const CASES = MODES.flatMap((mode) =>
+  (mode === "local" || STRIDE === 1 ? RESIZES : RESIZES.slice(0, 1)).map((resize) => ({ mode, resize })),
+);
+
+test.each(seedsToRun(1).flatMap((seed) => CASES.map(({ mode, resize }) => [resize.from, mode, seed, resize] as const)))(
+  "the last renames of a resize from %s survive a cut before every step on %s file systems, seed %p",
+  async (_, mode, seed, resize) => {
     const machine = newMachine(codec, seed, mounts(4));
+    machine.disk.setSyncMode(mode);
     const images = await recorded(machine, resize, seed);
     expect(images.length).toBeGreaterThan(Math.floor(58 / STRIDE));
 

@@ -11,7 +11,7 @@ import { type DiskResult, type DriveDisk, Errno, Ignore, Op, type SharedDisk, ty
 import type { Rng } from "#base/sys/rng.ts";
 import { sealRecords } from "#store/storage/log/log-record.ts";
 import { seededRng } from "../support/seeded.ts";
-import { type CrashOrder, FsError, type Node, SimulatedFiles } from "./simulated-files.ts";
+import { type CrashOrder, FsError, type Node, SimulatedFiles, type SyncMode } from "./simulated-files.ts";
 import { GATHERED_ENTRIES, SimulatedWindows } from "./simulated-windows.ts";
 import { soundRecords, verifyRecord } from "./sound-records.ts";
 
@@ -113,6 +113,8 @@ const SEEKING = [
 const ENTRIES_A_SEEK = 50;
 const ENTRY_BYTES = 67;
 const TOTAL_BYTES = 2 ** 40;
+/** ext4, NFS and FUSE, as statfs(2) reports them. */
+const FILE_SYSTEM_TYPES: Record<SyncMode, number> = { local: 0xef53, remote: 0x6969, fuse: 0x65735546 };
 
 export class SimulatedDisk implements SharedDisk {
   /** Steps so far that changed or synced something. */
@@ -122,6 +124,7 @@ export class SimulatedDisk implements SharedDisk {
   /** Syncs of a file system so far, and of single files. */
   syncs = 0;
   fileSyncs = 0;
+  machineSyncs = 0;
   get openFiles(): number {
     return this.descriptors.size;
   }
@@ -214,6 +217,10 @@ export class SimulatedDisk implements SharedDisk {
   /** The file system at a path, to set its size or to fill it. */
   fileSystem(path: string): SimulatedFiles {
     return this.locate(path).files;
+  }
+  /** Sets which syncs work on all file systems. */
+  setSyncMode(mode: SyncMode): void {
+    for (const { files } of this.mounts) files.syncMode = mode;
   }
   /** Empties a mount: the drive was replaced. */
   wipe(path: string): void {
@@ -491,6 +498,10 @@ export class SimulatedDisk implements SharedDisk {
         return this.codecStep(s);
       case Op.unrelatedChildren:
         return 0;
+      case Op.syncMachine:
+        for (const { files } of this.mounts) if (files.syncMode !== "remote") files.syncAll();
+        this.machineSyncs++;
+        return 0;
       case Op.seal:
         sealRecords(s.a[0] as Uint8Array, (s.a[2] as number) + (s.a[3] as number) * 2 ** 32);
         return 0;
@@ -692,6 +703,7 @@ export class SimulatedDisk implements SharedDisk {
       case Op.syncfs:
         files.find(names);
         this.syncs++;
+        if (files.syncMode !== "local") return 0;
         files.syncAll();
         files.errors.check(this.descriptors.get(s.a[1] as number)?.ofFileSystem ?? { seen: files.errors.reported });
         return 0;
@@ -709,7 +721,8 @@ export class SimulatedDisk implements SharedDisk {
   /** mkdir -p below the first `base` bytes of the path, which must exist. */
   private makePath(path: string, base: number): number {
     const { files, names } = this.locate(path);
-    const above = this.locate(Buffer.from(path).subarray(0, base).toString()).names.length;
+    const top = this.locate(Buffer.from(path).subarray(0, base).toString());
+    const above = top.files === files ? top.names.length : 0;
     for (let i = Math.max(1, above + 1); i <= names.length; i++) {
       try {
         files.create(names.slice(0, i), true);
@@ -848,5 +861,5 @@ function statvfsInto(files: SimulatedFiles, into: Uint8Array): number {
   const freeBytes = Math.min(files.freeBytes, TOTAL_BYTES / 2);
   for (const [i, value] of [totalBytes, freeBytes, freeBytes, 1e6, 1e6, files.device].entries())
     view.setBigUint64(i * 8, BigInt(value), true);
-  return 0;
+  return FILE_SYSTEM_TYPES[files.syncMode];
 }

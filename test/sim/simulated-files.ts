@@ -18,6 +18,18 @@ export type CrashOrder =
   /** Any subset, as POSIX allows. */
   | "any";
 
+/** Which syncs work on a file system. */
+export type SyncMode =
+  /** All of them, as on ext4. */
+  | "local"
+  /** syncfs does nothing, and neither does a sync of the machine. Only fsync works, as on a network file system. */
+  | "remote"
+  /**
+   * A FUSE program over a journal, such as mergerfs over XFS. syncfs and the fsync of a directory do nothing. The fsync
+   * of a file with a new name or size commits the journal.
+   */
+  | "fuse";
+
 export interface Node {
   /** The inode number. It survives a crash, or the drive would take itself for a copy. */
   readonly id: number;
@@ -79,6 +91,7 @@ export class SimulatedFiles {
   readonly root: Node;
   /** Beyond this, writes fail with ENOSPC. A directory takes one block, and a file whole blocks. */
   totalBytes = Number.POSITIVE_INFINITY;
+  syncMode: SyncMode = "local";
   /** The number of writes that have failed so. */
   refusals = 0;
   /** Includes `foreignBytes`. */
@@ -87,6 +100,7 @@ export class SimulatedFiles {
   private foreignBytes = 0;
   private journal: Change[] = [];
   private dirty = new Set<Node>();
+  private readonly resized = new WeakSet<Node>();
   private nextId = 2;
 
   constructor(readonly device: number) {
@@ -245,6 +259,7 @@ export class SimulatedFiles {
     file.bytes = shared(next);
     file.durableBytes = next;
     file.pending = [];
+    this.resized.add(file);
   }
   /** Flips a bit of the content and of what is durable. Beyond the end it does nothing. */
   damage(file: Node, offset: number): void {
@@ -254,6 +269,13 @@ export class SimulatedFiles {
   }
   /** fsync: the bytes of a file, or the entries of a directory. */
   syncFile(file: Node): void {
+    if (this.syncMode === "fuse") {
+      if (file.isDirectory) return;
+
+      const hasNewSize = this.resized.delete(file) || file.bytes.length !== file.durableBytes.length;
+      if (hasNewSize || this.journal.some(({ node }) => node === file)) this.commitJournal();
+    }
+
     if (file.isDirectory) {
       const synced = changesFor(file, this.journal);
       for (const change of this.journal) if (synced.has(change)) applyDurably(change);
@@ -281,9 +303,12 @@ export class SimulatedFiles {
     this.errors.reported = this.errors.count;
   }
   syncAll(): void {
+    this.commitJournal();
+    for (const file of [...this.dirty]) this.syncFile(file);
+  }
+  private commitJournal(): void {
     for (const change of this.journal) applyDurably(change);
     this.journal = [];
-    for (const file of [...this.dirty]) this.syncFile(file);
   }
 
   // ---- crashes
@@ -298,11 +323,12 @@ export class SimulatedFiles {
   /** Returns what a power cut now would leave on the medium. */
   crash(rng: Rng, order: CrashOrder): SimulatedFiles {
     const survivors =
-      order === "ordered"
+      order === "ordered" || this.syncMode === "fuse"
         ? this.journal.slice(0, Math.floor(rng.next() * (this.journal.length + 1)))
         : this.journal.filter(() => rng.next() < 0.5);
     const after = new SimulatedFiles(this.device);
     after.nextId = this.nextId;
+    after.syncMode = this.syncMode;
     const view = new Map<Node, Map<string, Node>>();
     const entriesOf = (dir: Node): Map<string, Node> => {
       let entries = view.get(dir);

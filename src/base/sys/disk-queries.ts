@@ -2,6 +2,7 @@
 import { type Disk, step } from "./disk.ts";
 
 export const STAT_BYTES = 32;
+export const STATVFS_BYTES = 48;
 
 export interface FileFacts {
   readonly mode: number;

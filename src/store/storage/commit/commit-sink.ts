@@ -21,8 +21,8 @@ export interface CommitSink {
   /** Resolves when the sink has room for the caller's change. False: that would outlast the deadline of a call. */
   backpressure(): Promise<boolean>;
   /**
-   * Writes all changes up to `sequence`, which a checkpoint is about to release. The next syncfs makes the changes
-   * durable. A sink that cannot write discards its data instead of failing.
+   * Writes all changes up to `sequence`, which a checkpoint is about to release. The checkpoint's sync makes the
+   * changes durable. A sink that cannot write discards its data instead of failing.
    */
   keep(sequence: number): Promise<void>;
   /** Changes whenever the sink has written something. */

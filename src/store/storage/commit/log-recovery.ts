@@ -14,6 +14,7 @@ import { DriveError, type NewDirectory, nameOf, type ObjectPath, UNKNOWN_BASIS }
 import type { KeyMemory } from "../drive/key-memory.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
+import type { DriveSync } from "../files/drive-sync.ts";
 import type { LogImages } from "../log/log-images.ts";
 import type { CommitRecord, StoredImage, StoredPrev } from "../log/log-record.ts";
 import type { FoundRecord } from "../log/log-replay.ts";
@@ -48,6 +49,7 @@ type Move =
 
 export interface RecoveryParts {
   readonly files: DriveFiles;
+  readonly driveSync: DriveSync;
   readonly overlay: Overlay;
   readonly memory: KeyMemory;
   readonly images: LogImages;
@@ -256,7 +258,7 @@ export class LogRecovery {
    * that the change was settled.
    */
   private async dropApplied(): Promise<void> {
-    const { overlay, memory, images } = this.parts;
+    const { files, driveSync, overlay, memory, images } = this.parts;
     for (const entry of [...overlay.doubts()]) {
       if (entry.doubt?.prev.image?.kind !== "tree") continue;
 
@@ -264,6 +266,8 @@ export class LogRecovery {
       const logged = await images.read(entry.image);
       if (!inTree.ok || !logged.ok || fingerprint(inTree.value) !== fingerprint(logged.value)) continue;
 
+      // A process that was killed may have left the file in the page cache.
+      await driveSync.includeKey(files.objectDirectory(entry.key));
       this.markSettled(entry, entry.doubt);
       overlay.drop(entry);
       memory.forget(entry.name);
@@ -303,7 +307,7 @@ export class LogRecovery {
 
   /** Repeats the moves and cleanups of data directories in log order. The result is the same as for `finish`. */
   private async redoMoves(): Promise<DriveError | null> {
-    const { files, warn } = this.parts;
+    const { files, driveSync, warn } = this.parts;
     const staged = await files.readDirectory(`${files.root}/${SYSTEM_BUCKET}/tmp`);
     // The listing saves one stat for each record. If the listing fails, every directory is checked individually.
     const stagedNames = staged.ok ? new Set(staged.value.map((entry) => entry.name)) : null;
@@ -317,6 +321,9 @@ export class LogRecovery {
       const isDue = (name: string): boolean => (lastMoveIn.get(`${nameOf(move.key)}/${name}`) ?? -1) <= at;
 
       if (move.kind === "moveIn") {
+        // A move that a killed process has made must be durable too, before tmp is cleared.
+        driveSync.includeRenameInto(files.objectDirectory(move.key));
+
         for (const dir of move.dirs.filter(({ name }) => isDue(name))) {
           if (dir.keepParts === null && stagedNames?.has(stagedName(dir.from)) === false) continue;
           const { error } = await files.disk.run([step.stat(`${files.root}/${dir.from}`)], true);

@@ -4,8 +4,10 @@
  */
 import { bad, good } from "#base/core/fan-out.ts";
 import { Errno, Ignore, Op, type Step, step } from "#base/sys/disk.ts";
+import { parseStat, STAT_BYTES } from "#base/sys/disk-queries.ts";
 import type { DriveError, DriveOutcome } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
+import type { DriveSync } from "../files/drive-sync.ts";
 import type { BucketGate } from "../log/bucket-gate.ts";
 import type { LogImages } from "../log/log-images.ts";
 import type { OverlayEntry } from "../log/overlay.ts";
@@ -23,6 +25,7 @@ export class TreeWrites {
   constructor(
     private readonly parts: {
       readonly files: DriveFiles;
+      readonly driveSync: DriveSync;
       readonly images: LogImages;
       readonly gate: BucketGate;
       /** Steps that fail with ESTALE if another process owns the drive. */
@@ -86,6 +89,7 @@ export class TreeWrites {
     // dropped from the overlay, and the deleted key would reappear.
     const steps: Step[] = [step.stat(files.system), ...guard];
     const entryAt = new Map<number, OverlayEntry>();
+    const folders = new KeyFolders(this.parts.driveSync, entries.length);
     let source = -1;
 
     for (const entry of entries) {
@@ -94,6 +98,7 @@ export class TreeWrites {
       const base = files.baseDirectory(key);
 
       if (image === null && !isNew) {
+        folders.addStat(steps, directory);
         entryAt.set(steps.length, entry);
         steps.push(step.unlink(`${directory}/xl.meta`, Ignore.any), step.rmdirUp(directory, base, Ignore.any));
       }
@@ -109,6 +114,7 @@ export class TreeWrites {
       const from = { offset: image.offset, bytes: image.sizeBytes };
       entryAt.set(steps.length, entry);
       steps.push(step.place(`${directory}/xl.meta`, from, { base, tmp: isNew ? null : files.newTmpPath() }));
+      if (isNew) folders.addStat(steps, directory); // a rename from tmp cannot leave the file system
     }
 
     steps.push(step.stat(files.system));
@@ -120,6 +126,8 @@ export class TreeWrites {
       const isRemoved = steps[at]?.op === Op.unlink && NO_FILE.includes(errno);
       if (errno > 0 && !isRemoved) unwritten.set(entry, errno);
     }
+
+    await folders.includeForeign(results);
     return null;
   }
 
@@ -146,6 +154,36 @@ export class TreeWrites {
     await files.disk.run([step.unlink(tmp, Ignore.any)]);
     const isOfDrive = failedStep <= guard.length || failedStep === steps.length - 1;
     return isOfDrive ? bad(applyError(files, entry, error)) : good(error);
+  }
+}
+
+/** Finds the key folders of one task that a link or a mount point has led to another file system. */
+class KeyFolders {
+  private readonly facts: ArrayBuffer;
+  private readonly stats: { readonly at: number; readonly directory: string; readonly into: Uint8Array }[] = [];
+
+  constructor(
+    private readonly driveSync: DriveSync,
+    foldersMax: number,
+  ) {
+    this.facts = new ArrayBuffer(foldersMax * STAT_BYTES);
+  }
+
+  /** Appends the stat of a folder to the task, unless the sync covers every folder anyway. */
+  addStat(steps: Step[], directory: string): void {
+    if (this.driveSync.device === null) return;
+
+    const into = new Uint8Array(this.facts, this.stats.length * STAT_BYTES, STAT_BYTES);
+    this.stats.push({ at: steps.length, directory, into });
+    steps.push(step.stat(directory, into, Ignore.any));
+  }
+
+  /** Includes in the next sync each folder that is not known to be on the drive's file system. */
+  async includeForeign(results: readonly number[]): Promise<void> {
+    for (const { at, directory, into } of this.stats) {
+      const isAtHome = (results[at] ?? -1) >= 0 && parseStat(into).device === this.driveSync.device;
+      if (!isAtHome) await this.driveSync.includeKey(directory);
+    }
   }
 }
 

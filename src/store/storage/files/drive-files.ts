@@ -59,6 +59,8 @@ export class DriveFiles {
     readonly endpoint: string,
     private readonly rng: Rng,
     private readonly groupSync = new GroupSync(disk),
+    /** The value of `DriveSync.barrier`. */
+    private readonly barrier: string | null = null,
   ) {
     this.system = `${root}/${SYSTEM_BUCKET}`;
   }
@@ -332,14 +334,20 @@ export class DriveFiles {
 
   /** Makes the entries of these directories durable. Returns the first errno, or 0. */
   async syncDirectories(directories: readonly string[]): Promise<number> {
-    const errors = await Promise.all(directories.map((directory) => this.groupSync.syncDirectory(directory)));
+    const errors = await this.syncEach(directories);
     return errors.find((error) => error !== 0) ?? 0;
   }
 
   /** Like `syncDirectories`, but skips directories that have been removed. */
   async syncRemaining(directories: readonly string[]): Promise<number> {
-    const errors = await Promise.all(directories.map((directory) => this.groupSync.syncDirectory(directory)));
+    const errors = await this.syncEach(directories);
     return errors.find((error) => error !== 0 && error !== Errno.ENOENT) ?? 0;
+  }
+
+  private syncEach(directories: readonly string[]): Promise<number[]> {
+    const syncs = directories.map((directory) => this.groupSync.syncDirectory(directory));
+    if (this.barrier !== null && syncs.length > 0) syncs.push(this.groupSync.commitJournal(this.barrier));
+    return Promise.all(syncs);
   }
 
   /**

@@ -5,7 +5,7 @@
  *
  * Requests use fsync and never syncfs, because syncfs also waits for the writes of other programs (ADR 0008).
  */
-import { type Disk, Errno, step } from "#base/sys/disk.ts";
+import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
 
 /** The outcome of each path's fsync, as an errno or 0. */
 type Outcomes = Map<string, PromiseWithResolvers<number>>;
@@ -16,6 +16,7 @@ export class GroupSync {
   served = 0;
   private files: Outcomes = new Map();
   private directories: Outcomes = new Map();
+  private barriers: Outcomes = new Map();
   private running: Promise<void> | null = null;
 
   /**
@@ -34,6 +35,15 @@ export class GroupSync {
     return this.join(this.directories, path);
   }
 
+  /**
+   * Makes the file system commit its journal, by changing and syncing the file `barrier`. On ext4, XFS and ZFS, that
+   * makes all earlier changes of directories durable, also below a FUSE program that drops the fsync of a directory.
+   * Resolves to the errno, or to 0.
+   */
+  commitJournal(barrier: string): Promise<number> {
+    return this.join(this.barriers, barrier);
+  }
+
   private join(outcomes: Outcomes, path: string): Promise<number> {
     const outcome = outcomes.get(path) ?? Promise.withResolvers<number>();
     outcomes.set(path, outcome);
@@ -46,13 +56,17 @@ export class GroupSync {
   private async run(): Promise<void> {
     await Promise.resolve(); // lets the caller add its other paths
 
-    while (this.files.size + this.directories.size > 0) {
-      const { files, directories, disk } = this;
+    while (this.files.size + this.directories.size + this.barriers.size > 0) {
+      const { files, directories, barriers, disk } = this;
       this.files = new Map();
       this.directories = new Map();
+      this.barriers = new Map();
       this.syncs++;
 
-      await Promise.all([...files].map(([path, { resolve }]) => syncFile(disk, path).then(resolve)));
+      await Promise.all([
+        ...[...files].map(([path, { resolve }]) => syncFile(disk, path).then(resolve)),
+        ...[...barriers].map(([path, { resolve }]) => syncBarrier(disk, path).then(resolve)),
+      ]);
       await Promise.all([...directories].map(([path, { resolve }]) => syncDirectory(disk, path).then(resolve)));
     }
     this.running = null;
@@ -61,6 +75,14 @@ export class GroupSync {
 
 async function syncFile(disk: Disk, path: string): Promise<number> {
   const { error } = await disk.run([step.openRead(path), step.fdatasync()]);
+  return error;
+}
+
+/** The size changes twice, because an unchanged size need not reach the journal. */
+async function syncBarrier(disk: Disk, path: string): Promise<number> {
+  // A full file system without sparse files refuses the byte, and must still accept deletes.
+  const grow = { ...step.truncate(1), flags: Ignore.any };
+  const { error } = await disk.run([step.openAppend(path), grow, step.truncate(0), step.fsync()]);
   return error;
 }
 

@@ -19,8 +19,7 @@ import type { Stamp } from "../drive/drive.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { later } from "../drive/key-memory.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
-import { DriveFiles } from "../files/drive-files.ts";
-import { syncFileSystem } from "../files/sync-file-system.ts";
+import { DriveSync } from "../files/drive-sync.ts";
 import { driveLevelRefusal, readLevel } from "../local/drive-level.ts";
 import { type CheckpointNote, type FoundNote, NoteFile } from "../log/checkpoint-note.ts";
 import { endMarkPath, isStaleNote, type MarkedEnd, readEndMark } from "../log/end-mark.ts";
@@ -113,7 +112,10 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
     const note = found.kind === "intact" && (isMixed || !isStaleNote(found.note, mark)) ? found.note : null;
     const salvaged = isMixed ? await mixed.salvage() : await salvage(disk, options.rng, segments, note);
     if (salvaged.unknown !== null) refuseNewer(root, salvaged.unknown);
-    return await new Repair(options, { segments, note, noteFile, damage }).run(salvaged);
+
+    const driveSync = await DriveSync.open(options);
+    const repair = new Repair({ ...options, disk: driveSync.disk }, driveSync, { segments, note, noteFile, damage });
+    return await repair.run(salvaged);
   } finally {
     await segments.close();
   }
@@ -156,6 +158,7 @@ class Repair {
 
   constructor(
     private readonly options: RepairOptions,
+    private readonly driveSync: DriveSync,
     private readonly before: DamagedLog,
   ) {
     this.highestStamp = before.note?.floor ?? 0n;
@@ -362,9 +365,8 @@ class Repair {
   }
 
   private async sync(): Promise<void> {
-    const { disk, root, rng, clock } = this.options;
-    const error = await syncFileSystem(new DriveFiles(disk, root, root, rng), clock);
-    if (error !== 0) fail(root, "sync", error);
+    const error = await this.driveSync.run();
+    if (error !== 0) fail(this.options.root, "sync", error);
   }
 
   /** Runs disk steps, and throws RepairError on failure. The steps must be safe to repeat after ENOSPC. */

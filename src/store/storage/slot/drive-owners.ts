@@ -11,6 +11,7 @@ import { OperatingError } from "#base/core/errors.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { type DriveDisk, Errno, Ignore, type SharedDisk, type Step, step } from "#base/sys/disk.ts";
 import { stat } from "#base/sys/disk-queries.ts";
+import { LOCAL_TYPES } from "#base/sys/file-system-types.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { boxed } from "../files/group-syncs.ts";
@@ -34,13 +35,6 @@ export interface DriveOwnersOptions {
   readonly identity: OwnerIdentity;
 }
 
-/**
- * ext2 to ext4, xfs, btrfs, tmpfs, f2fs, zfs, overlayfs, bcachefs and jfs. Source: linux/magic.h and the headers of the
- * file systems.
- */
-const LOCAL_TYPES: ReadonlySet<number> = new Set([
-  0xef53, 0x58465342, 0x9123683e, 0x01021994, 0xf2f52010, 0x2fc12fc1, 0x794c7630, 0xca451a4e, 0x3153464a,
-]);
 const ONE_AT_A_TIME = "One process may use a drive at a time: stop the other one first";
 const HEARTBEAT_MS = 2_000;
 /** The lease expires after this many missed heartbeats. */

@@ -22,7 +22,7 @@ import {
   SYSTEM_BUCKET,
 } from "../drive/paths.ts";
 import { DriveFiles, OBJECT_ENTRIES_BYTES } from "../files/drive-files.ts";
-import { runWithProbe } from "../files/sync-file-system.ts";
+import { DriveSync } from "../files/drive-sync.ts";
 import { releaseStartSpace } from "../space/ballast.ts";
 import { inspectRoot, isTopOfMount } from "./drive-root.ts";
 import { poolIdOf } from "./format.ts";
@@ -42,6 +42,7 @@ export class PlainDrive {
   private readonly folder: string;
   /** The file that is written during a slow sync. It cannot be in the system folder, which moves. */
   private readonly probe: string;
+  private driveSync: DriveSync | null = null;
 
   /**
    * Prepares to end a resize on one drive. `root`: the absolute path of a drive that this process has locked. No slot
@@ -129,7 +130,8 @@ export class PlainDrive {
     }
 
     const system = step.rename(`${root}/${SYSTEM_BUCKET}`, `${old}/${SYSTEM_BUCKET}`, Ignore.enoent);
-    await this.durably([step.syncfs(root), system]);
+    await this.sync();
+    await this.durably([system]);
   }
 
   /**
@@ -167,7 +169,8 @@ export class PlainDrive {
     const up = (name: string): Step => step.rename(`${rising}/${name}`, `${root}/${name}`);
 
     for (const { name } of await this.list(rising)) if (name !== SYSTEM_BUCKET) await this.run([up(name)]);
-    await this.durably([step.syncfs(root), up(SYSTEM_BUCKET)]);
+    await this.sync();
+    await this.durably([up(SYSTEM_BUCKET)]);
     await this.durably([step.rmdir(rising)]);
   }
 
@@ -179,13 +182,28 @@ export class PlainDrive {
     return `${this.folder}/${OLD_PREFIX}${this.rng.uuid()}`;
   }
 
-  private durably(steps: readonly Step[]): Promise<void> {
-    return this.run([...steps, step.syncfs(this.root)]);
+  private async durably(steps: readonly Step[]): Promise<void> {
+    await this.run(steps);
+    await this.sync();
   }
 
   private async run(steps: readonly Step[]): Promise<void> {
-    const { error, failedStep } = await runWithProbe(this.disk, this.clock, steps, this.probe);
+    const { disk } = await this.openSync();
+    const { error, failedStep } = await disk.run(steps);
     if (error !== 0) throw this.files.error(String(steps[failedStep]?.a[0]), error);
+  }
+
+  /** Always covers the entries of the root, so also those that a killed process has moved. */
+  private async sync(): Promise<void> {
+    const driveSync = await this.openSync();
+    const error = await driveSync.run();
+    if (error !== 0) throw this.files.error(this.root, error);
+  }
+
+  private async openSync(): Promise<DriveSync> {
+    const { disk, clock, root, probe } = this;
+    this.driveSync ??= await DriveSync.open({ disk, clock, root, probe });
+    return this.driveSync;
   }
 
   private async list(path: string): Promise<readonly DirectoryEntry[]> {

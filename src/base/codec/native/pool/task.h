@@ -45,10 +45,12 @@ enum step_op {
     /* Window a0[a1] (folder-steps.h) <- the names after a2, of the C strings in a3[a4] and of the next subfolders of
        reg, if that is open. result <- 1 if reg may have more; 0 if not, and then the window is sorted. */
     STEP_GATHER_NAMES = 48,
+    /* a1 <- u64 each: total, free and available bytes, inodes, free inodes, device; result <- type (statfs(2)). */
+    STEP_STATVFS = 27,
     STEP_SYNCFS = 18,             /* syncfs of the file system of path a0, through descriptor a1 unless that is 0 */
+    STEP_SYNC_MACHINE = 32,       /* sync(2) */
     STEP_READ_FILE = 19,          /* a1[a2] <- file a0; result <- its size; E2BIG with the size if it does not fit */
     STEP_WRITE_FILE = 20,         /* creates or replaces file a0 with a1[a2]; a3 is a set of 1 exclusive, 2 fdatasync */
-    STEP_STATVFS = 27,            /* a1 <- u64 each: total, free and available bytes, inodes, free inodes, device */
     STEP_EXPECT = 45,             /* ESTALE unless file a0 exists and begins with a1[a2], at most 256 bytes */
     STEP_CHMOD = 46,              /* chmod(path a0, a1) */
     STEP_UNRELATED_CHILDREN = 42, /* tells the file system that the folders in folder a0 are unrelated: a hint */
