@@ -521,7 +521,7 @@ export const SUITES: readonly Suite[] = [
     name: "filesystems",
     tier: "nightly",
     minutes: 3,
-    purpose: "exFAT, read-only, missing and full disks, and a fast clock",
+    purpose: "exFAT, FUSE, read-only, missing and full disks, and a fast clock",
     files: glob("e2e/filesystems/*.slow.ts"),
     needs: ["root", "loop devices", "fuse", "exfat", "faketime"],
     programs: ["server"],

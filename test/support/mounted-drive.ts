@@ -27,7 +27,8 @@ function command(program: string, ...words: readonly string[]): string | null {
   return status === 0 ? null : (error?.message ?? stderr.trim());
 }
 
-function must(program: string, ...words: readonly string[]): void {
+/** Runs a program, and throws its error text if it fails. */
+export function must(program: string, ...words: readonly string[]): void {
   const refusal = command(program, ...words);
   if (refusal !== null) throw new Error(refusal);
 }

@@ -6,6 +6,7 @@ const DIRECTED = { by: "test/sim/storage/lost-records.test.ts", test: "" };
 const GENERATED = "test/sim/storage/disk-faults.slow.ts";
 const WRITEBACK = { by: GENERATED, test: "a writeback fails", seeds: 80 };
 const RESPELLED = { file: `${STORAGE}/files/spellings.ts`, by: "test/sim/storage/spellings.test.ts", test: "3 and 3" };
+const UNCOVERED = { file: `${STORAGE}/files/drive-sync.ts`, by: "test/sim/storage/drive-sync.test.ts", test: "" };
 const NO_END_MARK = {
   file: `${STORAGE}/log/log-replay.ts`,
   find: "    if (mark.sequence >= expected) return lostEndText(expected - 1, mark.sequence);\n",
@@ -38,7 +39,7 @@ export const DISK_MUTANTS: readonly Mutant[] = [
   {
     name: "disk: a checkpoint syncs through a new descriptor",
     file: `${STORAGE}/commit/drive-log.ts`,
-    find: ", segments.all[0]?.descriptor",
+    find: "segments.all[0]?.descriptor",
     replace: "",
     ...WRITEBACK,
   },
@@ -89,5 +90,37 @@ export const DISK_MUTANTS: readonly Mutant[] = [
     replace: 'const tree = this.treeLock.take("other")',
     by: "test/sim/storage/apply-races.test.ts",
     test: "still copying",
+  },
+  {
+    name: "disk: syncfs is trusted on every file system",
+    find: " && types.every((type) => LOCAL_TYPES.has(type))",
+    replace: "",
+    ...UNCOVERED,
+  },
+  {
+    name: "disk: syncfs is trusted if the log is on another file system",
+    find: " && devices.size === 1",
+    replace: "",
+    ...UNCOVERED,
+  },
+  {
+    name: "disk: the fsync of a directory is trusted on FUSE",
+    find: "if (mayHaveFuse) await this.syncMachine(MACHINE_SYNC_MS);",
+    replace: "",
+    ...UNCOVERED,
+  },
+  {
+    name: "disk: a key's folder is taken to be on the drive's file system",
+    find: "await folders.includeForeign(results);",
+    replace: "",
+    ...UNCOVERED,
+    file: `${STORAGE}/commit/tree-writes.ts`,
+  },
+  {
+    name: "disk: tmp is cleared before a killed process's moves are durable",
+    find: "driveSync.includeRenameInto(files.objectDirectory(move.key));",
+    replace: "",
+    ...UNCOVERED,
+    file: `${STORAGE}/commit/log-recovery.ts`,
   },
 ];
