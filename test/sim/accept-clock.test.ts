@@ -4,7 +4,7 @@ import { createLog } from "#base/observe/log.ts";
 import { Loops } from "#base/observe/loops.ts";
 import { realClock } from "#base/sys/clock.ts";
 import { Errno } from "#base/sys/disk.ts";
-import { seededRng } from "../support/seeded.ts";
+import { seededRng, seedsToRun } from "../support/seeded.ts";
 import { codec } from "./managed-store.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, simulatedStore } from "./simulated-store.ts";
@@ -69,7 +69,7 @@ test("a start with a slow clock delays expiry by as much, until the clock is acc
   expect(await startAt(BEFORE_MS)).toEqual([BEFORE_MS, false]);
 });
 
-test.each([1, 2, 3])("with a correct clock, the lag is bounded on any schedule and ends: seed %i", async (seed) => {
+test.each(seedsToRun(3))("with a correct clock, the lag is bounded on any schedule and ends: seed %i", async (seed) => {
   const { startAt } = await scene();
   const rng = seededRng(seed);
   let nowMs = BEFORE_MS;

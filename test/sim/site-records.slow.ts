@@ -7,7 +7,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import { ALL_SHARDS, RecordLedger } from "#features/sites/ledger.ts";
 import { RecordSync } from "#features/sites/record-sync.ts";
 import { areEqual, hashesOf, type RecordSource, shardOf } from "#features/sites/records.ts";
-import { seededRng } from "../support/seeded.ts";
+import { seededRng, seedsToRun } from "../support/seeded.ts";
 
 const SUBJECTS = ["s/a", "s/b"];
 const SHARDS = [...new Set(SUBJECTS.map(shardOf))];
@@ -150,7 +150,7 @@ function change(world: World, site: Site, subject: string, value: string): void 
 }
 
 test("sites converge, whatever they change at the same time", async () => {
-  for (let seed = 1; seed <= 40; seed++) {
+  for (const seed of seedsToRun(40)) {
     const world = new World(seed);
     for (let n = 0; n < 15; n++) {
       const running = churn(world);
@@ -166,7 +166,7 @@ test("sites converge, whatever they change at the same time", async () => {
 });
 
 test("what one site alone changes is never undone by its own echo", async () => {
-  for (let seed = 1; seed <= 40; seed++) {
+  for (const seed of seedsToRun(40)) {
     const world = new World(seed);
     const [writer] = world.sites as [Site];
     let last: string | undefined;

@@ -17,7 +17,7 @@ import { patchVersion } from "#domain/object/patch-version.ts";
 import { Lifecycle } from "#features/lifecycle/lifecycle.ts";
 import { statusOf } from "#features/lifecycle/status.ts";
 import { Replicator, type ReplicatorDeps } from "#features/replication/replicator.ts";
-import { seededRng } from "../../support/seeded.ts";
+import { seededRng, seedsToRun } from "../../support/seeded.ts";
 import { jobTableOf } from "../managed-store.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
@@ -202,7 +202,7 @@ test("rules that were found on the drives take effect a day after their dry run"
   expect(await world.contents()).toEqual([]);
 });
 
-test.each([1, 2, 3])("what a client has written or untagged meanwhile stays, seed %d", async (seed) => {
+test.each(seedsToRun(3))("what a client has written or untagged meanwhile stays, seed %d", async (seed) => {
   const world = await World.start(seed, false);
   const filter = "<Filter><Tag><Key>old</Key><Value>yes</Value></Tag></Filter>";
   const rules = documentOf(`${filter}<Expiration><Date>2001-01-01T00:00:00Z</Date></Expiration>`);

@@ -5,6 +5,7 @@ import { LEASE_MS, type LockClaim, STANDING_LEASE_MS } from "#base/core/locks.ts
 import { PEER_TOPIC, type Peer } from "#base/core/peers.ts";
 import { encodeMessage } from "#base/core/rpc-topic.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import { seedsToRun } from "../../support/seeded.ts";
 import { Trouble } from "./faults.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -28,7 +29,7 @@ const ENDS: readonly [string, (all: SimulatedCluster) => void][] = [
   ["cut off", cutOff],
 ];
 
-test.each([1, 2, 3, 4])("one node holds a lock at a time, whatever network and clocks do: seed %i", async (seed) => {
+test.each(seedsToRun(4))("one node holds a lock at a time, whatever network and clocks do: seed %i", async (seed) => {
   const all = await SimulatedCluster.start(codec, seed, FOUR);
   const trouble = new Trouble(all, ["reset", "cut", "deaf", "alone", "clock"], 2);
   const troubled = trouble.run(1_500);

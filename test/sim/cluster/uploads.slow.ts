@@ -9,6 +9,7 @@ import { Errno, Op } from "#base/sys/disk.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import type { UploadRef } from "#store/erasure/store.ts";
 import { DriveError } from "#store/storage/drive/drive.ts";
+import { seedsToRun } from "../../support/seeded.ts";
 import { getBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -35,7 +36,7 @@ async function content(pools: Pools): Promise<string> {
 }
 
 test("5: of two concurrent attempts of a part one counts, and any node completes the upload", async () => {
-  for (let seed = 1; seed <= 20; seed++) {
+  for (const seed of seedsToRun(20)) {
     const { all, on } = await scene(seed);
     const upload = { key, id: await all.time.finish(beginUpload(on(1), key)) };
     const sent = [sendPart(on(1), upload, 1, filled("a")), sendPart(on(2), upload, 1, filled("b"))];

@@ -9,7 +9,7 @@ import { QuorumError } from "#base/core/quorum-error.ts";
 import { Errno, Op } from "#base/sys/disk.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { IS_LONG } from "../../support/long-form.ts";
-import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
+import { SimulatedClock, seededRng, seedsToRun, timed } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
@@ -69,7 +69,7 @@ describe("a slow drive", () => {
     ["within its deadline", 20, 40 * 20],
     ["beyond its deadline", 3 * DEADLINE_MS, 3 * DEADLINE_MS],
   ])("%s delays a request by a bounded time, and every key is intact afterwards", async (_, stepMs, boundMs) => {
-    for (let seed = 1; seed <= (IS_LONG ? 12 : 4); seed++) {
+    for (const seed of seedsToRun(IS_LONG ? 12 : 4)) {
       const rng = seededRng(seed);
       const disk = SimulatedDisk.create(codec, seed, DRIVES);
       const store = await guarded(disk, seed);
@@ -122,7 +122,7 @@ async function written(
 }
 
 test("a drive restored from an older copy is outvoted, and after a heal every key is intact", async () => {
-  for (let seed = 1; seed <= (IS_LONG ? 25 : 8); seed++) {
+  for (const seed of seedsToRun(IS_LONG ? 25 : 8)) {
     const { store, known, write } = await written(seed);
     const stale = DRIVES[seed % 4] as string;
     await write(12);

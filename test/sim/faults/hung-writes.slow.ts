@@ -10,7 +10,7 @@ import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { CommittedWrite, HintSink } from "#store/erasure/set/damage.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { IS_LONG } from "../../support/long-form.ts";
-import { type SimulatedClock, timed } from "../../support/seeded.ts";
+import { type SimulatedClock, seedsToRun, timed } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, getBytes, guardedStore, putBytes, type SimulatedStore } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
@@ -74,7 +74,7 @@ async function expectWholeAfter(lift: () => void, store: Hung, known: ReadonlyMa
 }
 
 test("large bodies in flight wait briefly for a hung drive, and later ones not at all", async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of seedsToRun(SEEDS)) {
     const store = await hung(seed);
     const { pools, clock, disk, set, position, hinted } = store;
     const lift = disk.fail({ prefix: DRIVES[position] as string, effect: "hang" });
@@ -118,12 +118,13 @@ test("bodies that have waited for memory do not give it to a drive that hangs me
 
 test("a drive that hangs in the middle of a body is left out of it", async () => {
   for (const op of [Op.writeDirect, Op.open]) {
-    for (let seed = 1; seed <= SEEDS / 2; seed++) {
+    for (const seed of seedsToRun(SEEDS / 2)) {
       const store = await hung(seed + 20);
       const { pools, clock, disk, position, hinted } = store;
+      const stepsBeforeHang = 1 + ((seed - 1) % 4);
       let steps = 0;
       const { promise: lifted, resolve: lift } = Promise.withResolvers<void>();
-      const effect = (): Promise<void> => (++steps > seed ? lifted : Promise.resolve());
+      const effect = (): Promise<void> => (++steps > stepsBeforeHang ? lifted : Promise.resolve());
       disk.fail({ prefix: `${DRIVES[position] as string}/.minio.sys/tmp`, effect, ops: [op] });
       const keys = ["a", "b", "c", "d", "e"];
       let sum = 0;
@@ -136,7 +137,7 @@ test("a drive that hangs in the middle of a body is left out of it", async () =>
 });
 
 test("an upload begins, takes its parts and ends without a drive that hangs", async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of seedsToRun(SEEDS)) {
     const store = await hung(seed + 40);
     const { pools, clock, disk, position, hinted } = store;
     const parts = [Buffer.alloc(400_000, "one "), Buffer.alloc(1_300_000, "two ")];
@@ -216,7 +217,7 @@ test("a heal ends although a shard that it reads hangs for good, so that the nod
 });
 
 test("buckets are made and removed without a drive that hangs", async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of seedsToRun(SEEDS)) {
     const store = await hung(seed + 80);
     const { pools, clock, disk, position } = store;
     await pools.makeBucket("old");

@@ -11,7 +11,7 @@ import type { CommittedWrite, HintSink } from "#store/erasure/set/damage.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
-import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
+import { SimulatedClock, seededRng, seedsToRun, timed } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
@@ -109,7 +109,7 @@ describe("a drive that is slow to sync", () => {
     // A commit may wait for two syncs. After `WAIT_MS.commit` the drive counts as hung, and large writes skip it.
     const syncMs = 0.4 * WAIT_MS.commit;
 
-    for (let seed = 1; seed <= 16; seed++) {
+    for (const seed of seedsToRun(16)) {
       const store = await fresh(seed, 20 * SLOW_MS); // writes of one key wait for each other there
       const { pools, clock, disk } = store;
       const rng = seededRng(seed + 100);
@@ -162,7 +162,7 @@ describe("a drive that is slow to sync", () => {
 });
 
 test("an upload waits for all drives that do not hang at its beginning and its end", async () => {
-  for (let seed = 1; seed <= 8; seed++) {
+  for (const seed of seedsToRun(8)) {
     const store = await fresh(seed, 20 * SLOW_MS);
     const { pools, clock, disk } = store;
     const lift = disk.fail({
@@ -243,7 +243,7 @@ describe("a drive that hangs", () => {
   });
 
   test("and a power cut of all drives lose no acknowledged write", async () => {
-    for (let seed = 1; seed <= 24; seed++) {
+    for (const seed of seedsToRun(24)) {
       const store = await fresh(seed + 50);
       const { pools, clock, disk } = store;
       const rng = seededRng(seed + 200);

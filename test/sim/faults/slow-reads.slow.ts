@@ -14,7 +14,7 @@ import type { GuardedDrive } from "#store/storage/drive/guarded-drive.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import { IS_LONG } from "../../support/long-form.ts";
-import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
+import { SimulatedClock, seededRng, seedsToRun, timed } from "../../support/seeded.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
@@ -83,7 +83,7 @@ function contents(): [string, Buffer][] {
 }
 
 test("every kind of read waits once for a drive that hangs, and all work when it comes back", async () => {
-  for (let seed = 1; seed <= (IS_LONG ? 12 : SEEDS); seed++) {
+  for (const seed of seedsToRun(IS_LONG ? 12 : SEEDS)) {
     const { pools, set, disk, clock } = await cold(seed);
     const hanging = seed % 4;
     const lift = disk.fail({ prefix: DRIVES[hanging] as string, effect: "hang" });
@@ -154,7 +154,7 @@ test("listings, of indexes and walked, usage and the buckets wait once for a dri
   };
   const answers = { index: keys, walk: keys, usage: keys.length, buckets: ["bucket"] };
   const names = Object.keys(questions) as (keyof typeof answers)[];
-  for (let seed = 1; seed <= (IS_LONG ? 16 : SEEDS); seed++) {
+  for (const seed of seedsToRun(IS_LONG ? 16 : SEEDS)) {
     const slow = await cold(seed, true);
     const { pools, set, clock } = slow;
     const hanging = seed % 4;
@@ -177,7 +177,7 @@ test("listings, of indexes and walked, usage and the buckets wait once for a dri
 });
 
 test("a listing restarts its page without a drive that stops responding", async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of seedsToRun(SEEDS)) {
     const { pools, set, clock } = await cold(seed, true);
     for (const key of ["a", "b", "c", "d"])
       await timed(
@@ -212,7 +212,7 @@ test("a listing restarts its page without a drive that stops responding", async 
 test.each(READERS.flatMap((reader) => ["this node", "another node"].map((node) => [node, reader] as const)))(
   "data that hang on %s are read elsewhere by %s, and keep their memory",
   async (node, reader) => {
-    for (let seed = 1; seed <= SEEDS; seed++) {
+    for (const seed of seedsToRun(SEEDS)) {
       const { pools, set, disk, clock, damage } = await coldWith(reader, seed);
       if (node === "another node")
         for (const drive of set.drives) Object.defineProperty(drive, "local", { value: null });
@@ -243,7 +243,7 @@ test.each(READERS.flatMap((reader) => ["this node", "another node"].map((node) =
 
 test("a drive that hangs from its first data read on is not queried for metadata", async () => {
   let asked = 0;
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of seedsToRun(SEEDS)) {
     const { pools, disk, clock } = await cold(seed);
     const prefix = DRIVES[seed % 4] as string;
     let wasAsked = false;
@@ -264,7 +264,7 @@ test("a drive that hangs from its first data read on is not queried for metadata
 });
 
 test("a drive that is slow but needed is waited for, and no request fails for a lack of quorum", async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of seedsToRun(SEEDS)) {
     const { pools, disk, clock } = await cold(seed);
     const slow = {
       effect: () => clock.sleep(5 * WAIT_MS.read),
@@ -312,7 +312,7 @@ test.each(Object.entries(NEEDY_READS))("a read of %s that needs a slow drive ign
 });
 
 test.each([...READERS])("where all drives are slow it is the load, and reads by %s are not hedged", async (reader) => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of seedsToRun(SEEDS)) {
     const { pools, set, disk, clock } = await coldWith(reader, seed);
     let reads = 0;
     const effect = (): Promise<void> => {

@@ -16,7 +16,7 @@ import { LOG_DEFAULTS } from "#store/storage/commit/drive-log.ts";
 import { clearRebuildFlag, hasRebuildFlag, setRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
 import { IS_LONG } from "../../support/long-form.ts";
-import { seededRng } from "../../support/seeded.ts";
+import { seededRng, seedsToRun } from "../../support/seeded.ts";
 import { type SimulatedStore, simulatedStore } from "../simulated-store.ts";
 import { putOfUpload } from "../upload-steps.ts";
 
@@ -287,7 +287,7 @@ test("an uploaded object of many parts and a random half of everything is rebuil
   await uploaded(store, "uploaded", [bytesOf(5 << 20), bytesOf(2_000_001), bytesOf(17)]);
   await flushed();
   const before = paths.map(census);
-  for (let seed = 1; seed <= (IS_LONG ? 6 : 2); seed++) {
+  for (const seed of seedsToRun(IS_LONG ? 6 : 2)) {
     const rng = seededRng(seed);
     const victims = [0, 1, 2, 3].sort(() => rng.next() - 0.5).slice(0, 2);
     for (const victim of victims) damageRandomly(paths[victim] as string, rng.next);

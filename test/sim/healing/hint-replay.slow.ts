@@ -5,7 +5,7 @@ import { Errno, Op, step } from "#base/sys/disk.ts";
 import { readKey } from "#store/erasure/protocol/read-version.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import type { ComparisonJob } from "#store/heal/comparison.ts";
-import { seededRng } from "../../support/seeded.ts";
+import { seededRng, seedsToRun } from "../../support/seeded.ts";
 import {
   codec,
   type ManagedStore as Kept,
@@ -28,7 +28,7 @@ async function workWithout(disk: SimulatedDisk, { pools }: Kept, seed: number): 
   }
   await pools.background.idle();
   const lift = disk.fail({ prefix: DRIVES[seed % 4] as string, effect: Errno.EROFS });
-  for (let i = 0; i < 24; i++) {
+  for (let i = 0; i < 48; i++) {
     const key = `k${Math.floor(next() * 16)}`;
     const chance = next();
     if (chance < 0.3) {
@@ -72,7 +72,7 @@ test("a drive that missed a change of metadata keeps its shard, and gets a new o
   await store.hintStore.close();
 });
 
-for (let seed = 1; seed <= 4; seed++) {
+for (const seed of seedsToRun(4)) {
   test(`a drive that missed writes is complete after hint replay alone, seed ${seed}`, async () => {
     const disk = SimulatedDisk.create(codec, seed, DRIVES);
     const store = await open(disk, seed);

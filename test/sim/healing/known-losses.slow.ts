@@ -11,7 +11,7 @@ import type { Clock } from "#base/sys/clock.ts";
 import { Errno, Op, step } from "#base/sys/disk.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
 import { IS_LONG } from "../../support/long-form.ts";
-import { seededRng } from "../../support/seeded.ts";
+import { seededRng, seedsToRun } from "../../support/seeded.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import type { CrashOrder } from "../simulated-files.ts";
@@ -117,7 +117,7 @@ describe("3: readers that poll a key during its first write never harm it", () =
   );
   test.each(CASES)("$pools, inline up to $inlineBytesMax", async ({ inlineBytesMax, pools }) => {
     const shape: StoreShape = { ...(pools === "one pool" ? {} : TWO_POOLS), inlineBytesMax };
-    for (let seed = 1; seed <= (IS_LONG ? 40 : 5); seed++) {
+    for (const seed of seedsToRun(IS_LONG ? 40 : 5)) {
       const store = await made(seed, shape);
       const bytes = Buffer.alloc(5_000 + seed, `${seed} `);
       let acknowledged = false;
@@ -155,7 +155,7 @@ describe("3: readers that poll a key during its first write never harm it", () =
 });
 
 test("4: a stalled writer blocks no other, and its condition is evaluated when it resumes", async () => {
-  for (let seed = 1; seed <= (IS_LONG ? 20 : 5); seed++) {
+  for (const seed of seedsToRun(IS_LONG ? 20 : 5)) {
     const { pools } = await made(seed);
     const bytes = Buffer.alloc(2_000, "stalled");
     const resume = Promise.withResolvers<void>();
@@ -191,7 +191,7 @@ test("4: a stalled writer blocks no other, and its condition is evaluated when i
 });
 
 test("6: an overwrite stays in its pool, and with that pool offline nothing older is shown", async () => {
-  for (let seed = 1; seed <= (IS_LONG ? 30 : 5); seed++) {
+  for (const seed of seedsToRun(IS_LONG ? 30 : 5)) {
     const store = await made(seed, TWO_POOLS);
     const next = Buffer.alloc(4_000, `last of ${seed} `);
     for (let i = 0; i < 6; i++) await putBytes(store.pools, KEY, Buffer.alloc(3_000 + i, `${i} `));
@@ -220,7 +220,7 @@ test("6: an overwrite stays in its pool, and with that pool offline nothing olde
 });
 
 test("6: half of a set cannot prove that its pool has nothing newer than another pool", async () => {
-  for (let seed = 1; seed <= 6; seed++) {
+  for (const seed of seedsToRun(6)) {
     const store = await made(seed, TWO_POOLS);
     const both = await Promise.all(["older", "newer"].map((text) => stagedBytes(store.pools, Buffer.from(text))));
     for (const staged of both) {
@@ -303,7 +303,7 @@ test("8, S8: a Complete that any number of drives refuse at the commit can be re
 
 test("8, S8: a Complete during which drives fail at random steps is done, or can be repeated", async () => {
   const seen = new Set<string>();
-  for (let seed = 1; seed <= (IS_LONG ? 150 : 50); seed++) {
+  for (const seed of seedsToRun(IS_LONG ? 150 : 50)) {
     const rng = seededRng(seed);
     const pick = <T>(of: readonly T[]): T => of[Math.floor(rng.next() * of.length)] as T;
     const store = await made(seed, { inlineBytesMax: 0 });
@@ -351,7 +351,7 @@ test("8, S8: a Complete cut at any step is done, or can be repeated", async () =
 });
 
 test("8, S8: after an acknowledged Complete neither a power cut nor a returning drive revives the upload", async () => {
-  for (let seed = 1; seed <= (IS_LONG ? 20 : 5); seed++) {
+  for (const seed of seedsToRun(IS_LONG ? 20 : 5)) {
     const store = await made(seed, { inlineBytesMax: 0 });
     const upload = await uploaded(store);
     const offline = DRIVES[seed % 5]; // or none
@@ -505,7 +505,7 @@ describe("S8: a damaged record of a part", () => {
 test("S1: of two first writes in different pools the later one counts, whatever the clock says", async () => {
   let aheadNs = 0n;
   const jumping: Clock = { ...clock, nowNs: () => clock.nowNs() + aheadNs };
-  for (let seed = 1; seed <= (IS_LONG ? 40 : 5); seed++) {
+  for (const seed of seedsToRun(IS_LONG ? 40 : 5)) {
     const disk = SimulatedDisk.create(codec, seed, [...mounts(4, "a"), ...mounts(4, "b")]);
     const { pools } = await simulatedStore(codec, disk, { clock: jumping, rng: seededRng(seed) }, TWO_POOLS);
     await pools.makeBucket("bucket");
@@ -548,7 +548,7 @@ function stagedBytes(
 }
 
 test("S8: Completes of one upload at the same time, and a delete after one, never bring two objects", async () => {
-  for (let seed = 1; seed <= (IS_LONG ? 40 : 5); seed++) {
+  for (const seed of seedsToRun(IS_LONG ? 40 : 5)) {
     const store = await made(seed, { inlineBytesMax: 0 });
     const upload = await uploaded(store);
     const outcomes = await Promise.all([1, 2, 3].map(() => outcomeOf(completeUpload(store.pools, upload))));

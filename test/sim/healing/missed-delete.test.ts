@@ -11,7 +11,7 @@ import { HealQueue } from "#store/heal/heal-queue.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { clearRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
-import { seededRng } from "../../support/seeded.ts";
+import { seededRng, seedsToRun } from "../../support/seeded.ts";
 import {
   clock,
   codec,
@@ -184,7 +184,7 @@ test("a missed delete does not remove a key that was written again after it", as
 });
 
 test("a drive that missed a change of metadata does not outvote one that has it", async () => {
-  for (let seed = 1; seed <= 4; seed++) {
+  for (const seed of seedsToRun(4)) {
     const disk = SimulatedDisk.create(codec, seed, DRIVES);
     const store: ManagedStore = await managedStore(disk, seed);
     await store.pools.makeBucket("bucket");

@@ -8,7 +8,7 @@ import { Loops } from "#base/observe/loops.ts";
 import { Errno } from "#base/sys/disk.ts";
 import { DriveWatch } from "#store/heal/drives/drive-watch.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
-import { SimulatedClock, seededRng } from "../../support/seeded.ts";
+import { SimulatedClock, seededRng, seedsToRun } from "../../support/seeded.ts";
 import { codec, type ManagedStore, managedStore, quietLog, signal, unlike } from "../managed-store.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, putBytes } from "../simulated-store.ts";
@@ -67,7 +67,7 @@ function reported(bytes: Buffer | null): string | null {
   return bytes === null ? null : `${bytes.length} ${bytes.subarray(0, 12).toString()}`;
 }
 
-for (let seed = 1; seed <= 4; seed++) {
+for (const seed of seedsToRun(4)) {
   test(`a drive that missed changes does not vote on them when it is back online, nor after a crash, seed ${seed}`, async () => {
     const disk = SimulatedDisk.create(codec, seed, DRIVES);
     const store = await open(disk, seed);

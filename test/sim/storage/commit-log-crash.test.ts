@@ -12,7 +12,7 @@ import { later } from "#store/storage/drive/key-memory.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { LogSegments } from "#store/storage/log/log-segments.ts";
 import { IS_LONG } from "../../support/long-form.ts";
-import { SimulatedClock, seededRng } from "../../support/seeded.ts";
+import { SimulatedClock, seededRng, seedsToRun } from "../../support/seeded.ts";
 import { DELETE, keyOf, must, openDrive, put, ROOT, simulatedDisk, tagOf, terms } from "../one-drive.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
 import type { CrashOrder } from "../simulated-files.ts";
@@ -164,7 +164,7 @@ async function run(
 test.each(["ordered", "any"] as const)(
   "acknowledged operations survive power cuts at any step, changes lost: %s [slow]",
   async (order) => {
-    for (let seed = 1; seed <= (IS_LONG ? 120 : 20); seed++) expect(await run(seed, order)).toEqual([]);
+    for (const seed of seedsToRun(IS_LONG ? 120 : 20)) expect(await run(seed, order)).toEqual([]);
   },
 );
 
@@ -173,8 +173,7 @@ test.each(Object.entries(Errno))("they survive them too while one folder fails w
     disk.refusePath(`${ROOT}/bucket/dir`, errno);
     return disk;
   };
-  for (let seed = 1; seed <= (IS_LONG ? 20 : 1); seed++)
-    expect(await run(errno + seed, "any", withObstacle)).toEqual([]);
+  for (const seed of seedsToRun(IS_LONG ? 20 : 1)) expect(await run(errno + seed, "any", withObstacle)).toEqual([]);
 });
 
 test("a start after a clean stop may be cut at any step, and the drive still takes writes", async () => {

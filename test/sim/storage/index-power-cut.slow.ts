@@ -12,7 +12,7 @@ import type { Pools } from "#store/erasure/pools/pools.ts";
 import { DriveIndex } from "#store/storage/index/drive-index.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
 import { IS_LONG } from "../../support/long-form.ts";
-import { SimulatedClock, seededRng, turns } from "../../support/seeded.ts";
+import { SimulatedClock, seededRng, seedsToRun, turns } from "../../support/seeded.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
@@ -26,7 +26,7 @@ import {
 } from "../simulated-store.ts";
 
 const codec = loadCodec();
-const SEEDS = IS_LONG ? 40 : 6;
+const SEEDS = seedsToRun(IS_LONG ? 40 : 6);
 const ROUNDS = 4;
 const STEPS_MAX = 260;
 const KEYS = ["a", "a/b", "c/d/e", "c/d/f", "g", "h/i"];
@@ -133,9 +133,9 @@ function bound(clock: SimulatedClock): Clock {
 }
 
 /** Throws at the first listing that is wrong. */
-async function runSeeds(seeds: number): Promise<{ believed: number; rebuilt: number }> {
+async function runSeeds(seeds: readonly number[]): Promise<{ believed: number; rebuilt: number }> {
   const sum = { believed: 0, rebuilt: 0 };
-  for (let seed = 1; seed <= seeds; seed++) {
+  for (const seed of seeds) {
     const run = new Run(seed);
     let store = await run.open();
     await store.pools.makeBucket("bucket");
@@ -158,7 +158,7 @@ async function runSeeds(seeds: number): Promise<{ believed: number; rebuilt: num
 test("after a power cut with unsynced tables lost, a listing equals a walk", async () => {
   const { believed, rebuilt } = await runSeeds(SEEDS);
   // Both cases occurred: indexes that survived a power cut, and indexes that had to be rebuilt.
-  expect([believed > SEEDS, rebuilt > SEEDS / 4]).toEqual([true, true]);
+  expect([believed > SEEDS.length, rebuilt > SEEDS.length / 4]).toEqual([true, true]);
 });
 
 test("mutant: an index used without its lost changes is caught", async () => {

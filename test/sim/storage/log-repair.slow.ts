@@ -13,7 +13,7 @@ import type { Drive } from "#store/storage/drive/drive.ts";
 import { clearRebuildFlag, hasRebuildFlag, setRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import { repairLog } from "#store/storage/repair/repair-log.ts";
 import { IS_LONG } from "../../support/long-form.ts";
-import { SimulatedClock, seededRng } from "../../support/seeded.ts";
+import { SimulatedClock, seededRng, seedsToRun } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
@@ -29,7 +29,7 @@ import {
 
 const codec = loadCodec();
 const SIZE = { segmentBytes: 65_536, totalBytes: 262_144 };
-const SEEDS = IS_LONG ? 80 : 10;
+const SEEDS = seedsToRun(IS_LONG ? 80 : 10);
 const START_MS = 1_700_000_000_000;
 const KEYS = ["a", "b/c", "b/d", "e", "f/g/h", "i"];
 
@@ -87,7 +87,7 @@ async function rebuilt(store: SimulatedStore, disk: SimulatedDisk): Promise<void
 
 test("logs damaged anywhere on up to two of four drives are repaired, and nothing acknowledged is lost", async () => {
   let repaired = 0;
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of SEEDS) {
     const rng = seededRng(seed);
     let disk = SimulatedDisk.create(codec, seed, DRIVES);
     const first = await simulatedStore(codec, disk, { clock: new SimulatedClock(START_MS), rng });
@@ -122,7 +122,7 @@ test("logs damaged anywhere on up to two of four drives are repaired, and nothin
     await putBytes(store.pools, "after", Buffer.alloc(10));
     expect((await doubtsOn(store.set.drives)).length <= 4).toBe(true);
   }
-  expect(repaired).toBeGreaterThan(SEEDS / 2);
+  expect(repaired).toBeGreaterThan(SEEDS.length / 2);
 });
 
 function same(a: Buffer | null, b: Buffer | null): boolean {

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { Op } from "#base/sys/disk.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
-import { SimulatedClock, seededRng, timed } from "../../support/seeded.ts";
+import { SimulatedClock, seededRng, seedsToRun, timed } from "../../support/seeded.ts";
 import { rejectionOf } from "../rejection-of.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { deleteKey, getBytes, putBytes, simulatedStore } from "../simulated-store.ts";
@@ -103,7 +103,7 @@ test.each([
   await deleteKey(first.pools, before);
   await timed(first.clock, putBytes(first.pools, after, content), 50);
 
-  for (let seed = 1; seed <= 40; seed++) {
+  for (const seed of seedsToRun(40)) {
     const { pools, disk, clock } = await start(first.disk.afterCrash(seed, "ordered"), seed);
     const read = async () => [seed, await getBytes(pools, before), await getBytes(pools, after)];
     expect(await read()).toEqual([seed, null, content]);

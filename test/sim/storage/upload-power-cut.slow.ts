@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { inspectKey } from "#store/erasure/repair/inspect-key.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { IS_LONG } from "../../support/long-form.ts";
-import { seededRng } from "../../support/seeded.ts";
+import { seededRng, seedsToRun } from "../../support/seeded.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { codec } from "../managed-store.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
@@ -15,7 +15,7 @@ const PARTS = [Buffer.alloc(3000, "one"), Buffer.alloc(2000, "two")] as const;
 const KEY = { bucket: "bucket", path: "k" };
 /** More steps than there are. */
 const STEPS_MAX = 40;
-const SEEDS = IS_LONG ? 12 : 1;
+const SEEDS = seedsToRun(IS_LONG ? 12 : 1);
 
 function start(disk: SimulatedDisk, seed: number): Promise<SimulatedStore> {
   return simulatedStore(codec, disk, { clock, rng: seededRng(seed) });
@@ -45,7 +45,7 @@ async function completing(seed: number, steps: number): Promise<{ disk: Simulate
 test("at every step, and whichever unsynced changes survive", async () => {
   let stepsMade = 0;
   for (let steps = 0; steps < STEPS_MAX; steps++)
-    for (let seed = 1; seed <= SEEDS; seed++) {
+    for (const seed of SEEDS) {
       clock.forget();
       const { disk, ended } = await completing(seed, steps);
       await Promise.race([ended, disk.crashed]);
@@ -53,8 +53,9 @@ test("at every step, and whichever unsynced changes survive", async () => {
       disk.crash();
       const again = await start(disk.afterCrash(seed * 100 + steps, "any"), seed);
       const { lacking } = await inspectKey(again.set, KEY, { deep: true });
-      expect(lacking).toEqual([]);
-      expect((await getBytes(again.pools, "k"))?.equals(Buffer.concat(PARTS))).toBe(true);
+      expect({ seed, steps, lacking }).toEqual({ seed, steps, lacking: [] });
+      const isIntact = (await getBytes(again.pools, "k"))?.equals(Buffer.concat(PARTS));
+      expect({ seed, steps, isIntact }).toEqual({ seed, steps, isIntact: true });
     }
   expect(stepsMade).toBeGreaterThan(20); // of four drives
   expect(stepsMade).toBeLessThan(STEPS_MAX - 1);
