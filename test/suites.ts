@@ -527,6 +527,17 @@ export const SUITES: readonly Suite[] = [
     programs: ["server"],
   },
   {
+    name: "power-cuts",
+    tier: "nightly",
+    minutes: 30,
+    purpose: "power cuts below ext4, XFS, Btrfs and FUSE, with reordered and lost writes",
+    files: glob("e2e/power-cuts/main.py"),
+    needs: ["root", "loop devices", "fuse", "xfsprogs", "btrfs-progs", "bindfs", "mergerfs", "python3"],
+    programs: ["server"],
+    command: "python3 test/e2e/power-cuts/main.py $ONLY",
+    seedVariable: "SEED",
+  },
+  {
     name: "hard-disks",
     tier: "nightly",
     minutes: 40,

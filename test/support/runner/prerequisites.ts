@@ -4,6 +4,8 @@
 const PROBES = {
   applications: `PATH=\${SHERD_COMPAT_DIR:-\${XDG_CACHE_HOME:-$HOME/.cache}/sherd-compat}/applications/bin:$PATH &&
     hash restic rclone litestream sqlite3 docker-registry skopeo curl rsync && python -c "import deltalake"`,
+  bindfs: "command -v bindfs",
+  "btrfs-progs": "command -v mkfs.btrfs",
   chromium: 'command -v "${CHROMIUM:-chromium}"',
   docker: "docker info && docker compose version",
   exfat: "command -v mkfs.exfat && command -v mount.exfat-fuse",
@@ -14,6 +16,7 @@ const PROBES = {
   maven: "command -v mvn && command -v javac",
   // Midnight Commander has the same name as MinIO's client.
   mc: '"${SHERD_COMPAT_MC:-mc}" --version | grep -q MinIO',
+  mergerfs: "command -v mergerfs",
   minio: 'command -v "${MINIO:-minio}"',
   nftables: "command -v nft && command -v ip",
   python3: "command -v python3",

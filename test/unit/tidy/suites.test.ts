@@ -17,6 +17,8 @@ const HELPER_SCRIPTS = glob(
   "compat/clients/suite.mjs",
   "compat/s3-tests/transport.py",
   "e2e/hard-disks/{client,platter,store}.py",
+  "e2e/power-cuts/*.py",
+  "!e2e/power-cuts/main.py",
 );
 
 function notIn(suites: readonly Suite[], files: readonly string[]): string[] {
