@@ -25,6 +25,9 @@ from server import Server
 from workload import Workload, make_buckets, make_register_groups
 
 DETAILS_SHOWN = 4
+# On FUSE, a start after a crash waits eight seconds for the previous owner's lease. Only this share of the cuts keeps
+# the lease, so that a run has time for more cuts.
+LEASE_KEPT_CHANCE = 0.2
 
 
 @dataclass(frozen=True)
@@ -155,8 +158,15 @@ class CaseRun:
             self.drives.format(self.images("cut")[lost])
             title += f"; drive {lost} replaced"
 
+        keeps_lease = not self.case.fuse_program or self.rng.random() < LEASE_KEPT_CHANCE
+        if not keeps_lease:
+            title += "; lease removed"
+
         checker = Checker(self.registers, cut)
         try:
+            self.drives.mount(self.images("cut"))
+            if not keeps_lease:
+                self.drives.remove_leases()
             self.serve_and_check(checker)
         except (RequestFailed, RuntimeError, TimeoutError) as error:
             checker.problems.append(str(error))
@@ -170,7 +180,6 @@ class CaseRun:
             self.report(title, checker.losses + checker.problems)
 
     def serve_and_check(self, checker):
-        self.drives.mount(self.images("cut"))
         client = self.server.start()
         checker.check_contents(client)
         if checker.losses or self.case.ignores_flushes:

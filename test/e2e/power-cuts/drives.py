@@ -1,5 +1,6 @@
 """The server's drives: a file system on each disk, and optionally a FUSE file system on top."""
 import collections
+import contextlib
 import os
 import subprocess
 
@@ -50,6 +51,11 @@ class Drives:
             if self.fuse_program:
                 self.fuse_processes.append(subprocess.Popen([self.fuse_program, "-f", lower, mount_point]))
                 wait_for(f"{self.fuse_program} to mount", lambda: os.path.ismount(mount_point))
+
+    def remove_leases(self):
+        for mount_point in self.mount_points:
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(f"{mount_point}/data/.minio.sys/sherd/owner")
 
     def unmount(self):
         """Unmounts whatever is mounted, also after a `mount` that failed halfway."""

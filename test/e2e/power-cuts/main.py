@@ -41,16 +41,16 @@ IN_NAMESPACES = ["setpriv", "--pdeathsig", "KILL", "unshare", "--mount", "--pid"
 
 
 def effort_for(case):
-    # On FUSE, each start after a cut waits eight seconds for the lease of the drives' previous owner.
+    # A cut takes longer to check on more drives or on FUSE, and a rebuild is checked twice.
+    cuts = 48 if case.drive_count == 1 else 20
     if case.fuse_program:
-        cuts = 4 if IS_SHORT else 7
-    elif IS_SHORT:
-        cuts = 8
-    else:
-        cuts = 40 if case.drive_count == 1 else 20
+        cuts //= 2
+    if case.rebuilds_drive:
+        cuts //= 2
 
-    generations = 1 if IS_SHORT and not case.rebuilds_drive else 2
-    return Effort(generations, load_seconds=5 if IS_SHORT else 12, cuts=cuts)
+    if not IS_SHORT:
+        return Effort(generations=2, load_seconds=12, cuts=cuts)
+    return Effort(generations=2 if case.rebuilds_drive else 1, load_seconds=5, cuts=max(3, cuts // 3))
 
 
 def run_inside_namespaces(name, folder):
