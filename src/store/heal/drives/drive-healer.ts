@@ -6,6 +6,7 @@ import type { Locks } from "#base/core/locks.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { createLog, type Log } from "#base/observe/log.ts";
 import type { Clock } from "#base/sys/clock.ts";
+import { bucketDirectoryTime } from "#store/erasure/pools/bucket-directories.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { isOnline } from "#store/erasure/set/quorum.ts";
 import type { Entry, Pass } from "#store/jobs/job.ts";
@@ -63,7 +64,7 @@ export class DriveHeal implements PassJob {
   }
 
   async visit({ key }: Entry): Promise<void> {
-    if (key.path === "") await this.makeBucket(key.bucket);
+    if (key.path === "") await this.healBucket(key.bucket);
     else await this.heal(key);
   }
 
@@ -80,6 +81,13 @@ export class DriveHeal implements PassJob {
       progress.bucket = key.bucket;
       progress.key = key.path;
     }
+  }
+
+  private async healBucket(bucket: string): Promise<void> {
+    // Check that the bucket still exists. Race: (1) the walk lists the bucket; (2) a client deletes it; (3) the drives
+    // refuse to re-create it, so the entry is retried; (4) after a restart they have forgotten the delete. Without this
+    // check, the rebuild would never end before that restart, and would then bring the bucket back.
+    if ((await bucketDirectoryTime([this.set], bucket)) !== null) await this.makeBucket(bucket);
   }
 
   private async makeBucket(bucket: string): Promise<void> {
