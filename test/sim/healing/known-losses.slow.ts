@@ -119,7 +119,7 @@ describe("3: readers that poll a key during its first write never harm it", () =
     const shape: StoreShape = { ...(pools === "one pool" ? {} : TWO_POOLS), inlineBytesMax };
     for (const seed of seedsToRun(IS_LONG ? 40 : 5)) {
       const store = await made(seed, shape);
-      const bytes = Buffer.alloc(5_000 + seed, `${seed} `);
+      const bytes = Buffer.alloc(5_000 + (seed % 1_000), `${seed} `);
       let acknowledged = false;
       const shown: string[] = [];
       const spin = async (): Promise<void> => {
