@@ -14,7 +14,7 @@ import os
 from dataclasses import dataclass
 
 import journal
-from checker import Checker, uploads_of
+from checker import Checker, uploads_of, wait_for_writes
 from client import RequestFailed
 from drives import Drives, FileSystem
 from programs import copy_image
@@ -190,6 +190,7 @@ class CaseRun:
             client = self.restart_without_parity()
             checker.check_status(client)
             checker.check_contents(client)
+            wait_for_writes(client)
         checker.check_part_data(client)
 
     def restart_without_parity(self):

@@ -9,6 +9,11 @@ def uploads_of(registers):
     return [upload for register in registers if isinstance(register, Key) for upload in register.uploads]
 
 
+def wait_for_writes(client):
+    """A server that started without a quorum refuses versioned writes until it has retried reading its settings."""
+    wait_for("a write to succeed", lambda: client.send("PUT", f"/{VERSIONED_BUCKET}/probe").ok)
+
+
 class Checker:
     """Collects descriptions of what is wrong. A method raises RequestFailed if the server cannot even list a bucket."""
 
