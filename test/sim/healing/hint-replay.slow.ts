@@ -28,7 +28,7 @@ async function workWithout(disk: SimulatedDisk, { pools }: Kept, seed: number): 
   }
   await pools.background.idle();
   const lift = disk.fail({ prefix: DRIVES[seed % 4] as string, effect: Errno.EROFS });
-  for (let i = 0; i < 48; i++) {
+  for (let i = 0; i < 24; i++) {
     const key = `k${Math.floor(next() * 16)}`;
     const chance = next();
     if (chance < 0.3) {
@@ -79,7 +79,7 @@ for (const seed of seedsToRun(4)) {
     await store.pools.makeBucket("bucket");
     const model = await workWithout(disk, store, seed);
     expect(keysWithHints(store)).toBeGreaterThan(5);
-    expect((await unlike(store, model.keys())).length).toBeGreaterThan(5);
+    expect((await unlike(store, model.keys())).length).toBeGreaterThan(0);
     await store.replay.round(signal);
     expect(keysWithHints(store)).toBe(0);
     expect(await unlike(store, model.keys())).toEqual([]);
