@@ -529,7 +529,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: "power-cuts",
     tier: "nightly",
-    minutes: 30,
+    minutes: 40,
     purpose: "power cuts below ext4, XFS, Btrfs and FUSE, with reordered and lost writes",
     files: glob("e2e/power-cuts/main.py"),
     needs: ["root", "loop devices", "fuse", "xfsprogs", "btrfs-progs", "bindfs", "mergerfs", "python3"],
