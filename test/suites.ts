@@ -523,7 +523,7 @@ export const SUITES: readonly Suite[] = [
     minutes: 3,
     purpose: "exFAT, FUSE, read-only, missing and full disks, and a fast clock",
     files: glob("e2e/filesystems/*.slow.ts"),
-    needs: ["root", "loop devices", "fuse", "exfat", "faketime"],
+    needs: ["root", "loop devices", "fuse", "exfat", "faketime", "bindfs", "mergerfs", "xfsprogs"],
     programs: ["server"],
   },
   {

@@ -4,6 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
+import { isFulfilled } from "#base/core/fan-out.ts";
 import { Errno, Op, step } from "#base/sys/disk.ts";
 import { DriveSync } from "#store/storage/files/drive-sync.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
@@ -184,13 +185,12 @@ describe("on FUSE", () => {
     const clock = new SimulatedClock();
     const driveSync = await DriveSync.open({ disk, clock, root: ROOT });
 
-    let errno: number | null = null;
-    void driveSync.run().then((result) => (errno = result));
+    const syncing = driveSync.run();
     for (let second = 0; second < 40; second++) await clock.advance(1_000);
-    expect(errno).toBeNull();
+    expect(isFulfilled(syncing)).toBe(false);
 
     for (let second = 0; second < 20; second++) await clock.advance(1_000);
-    expect<number | null>(errno).toBe(0);
+    expect(await syncing).toBe(0);
   });
 });
 
