@@ -12,7 +12,8 @@ const SHORT_LIVED = "scripts/short-lived.sh";
 /** All suites of the tier `test` have these settings, because `make test` runs their files together. */
 const QUICK = { variables: { QUICK: "1" }, wrapper: SHORT_LIVED };
 
-const CLIENTS = ["aws", "boto3", "aws-sdk", "minio-js", "minio-go", "rclone", "s3cmd", "restic", "mc"];
+const WEB_CLIENTS = ["aws-sdk-2", "django-storages", "tus"];
+const CLIENTS = ["aws", "boto3", "aws-sdk", "minio-js", "minio-go", "rclone", "s3cmd", "restic", "mc", ...WEB_CLIENTS];
 const PACKAGES = ["entrypoint", "image", "deb", "rpm", "chart", "kubernetes"];
 
 export const SUITES: readonly Suite[] = [
@@ -150,22 +151,21 @@ export const SUITES: readonly Suite[] = [
     variables: { TESTS_AT_ONCE: "1" },
   },
   {
+    name: "web",
+    tier: "ci",
+    minutes: 0.5,
+    purpose: "a page of another origin in Chromium, through nginx with TLS",
+    files: glob("compat/web/*.slow.ts"),
+    needs: ["chromium", "nginx"],
+    programs: ["release"],
+  },
+  {
     name: "native",
     tier: "ci",
     minutes: 3,
     purpose: "the C code with sanitizers, on every instruction set",
     files: glob("unit/native/**/*-{test,fuzz}.c"),
     command: "scripts/codec-native.sh",
-  },
-  {
-    name: "spec",
-    tier: "ci",
-    minutes: 1,
-    purpose: "the model checker on the commit protocol, with small bounds",
-    files: glob("protocol/spec/main.ts"),
-    needs: ["spin"],
-    variables: { SHORT: "1" },
-    command: "bun test/protocol/spec/main.ts",
   },
   {
     name: "clients",
@@ -248,6 +248,16 @@ export const SUITES: readonly Suite[] = [
   },
 
   // The tier `nightly`: models, simulators and fuzzers.
+  {
+    name: "spec",
+    tier: "nightly",
+    minutes: 1,
+    purpose: "the model checker on the commit protocol, with small bounds",
+    files: glob("protocol/spec/main.ts"),
+    needs: ["spin"],
+    variables: { SHORT: "1" },
+    command: "bun test/protocol/spec/main.ts",
+  },
   {
     name: "spec-long",
     tier: "nightly",
@@ -574,6 +584,23 @@ export const SUITES: readonly Suite[] = [
     purpose: "all checks of the real S3 clients, and Apache Arrow's S3 tests",
     needs: ["mc", "python3"],
     ...compatScripts([...CLIENTS, "arrow"]),
+  },
+  {
+    name: "web-on-minio",
+    tier: "nightly",
+    minutes: 0.5,
+    purpose: "the suite `web` against a real MinIO",
+    files: glob("compat/web/*.slow.ts"),
+    needs: ["chromium", "nginx", "minio"],
+    variables: { SERVER: "minio" },
+  },
+  {
+    name: "clients-on-minio",
+    tier: "nightly",
+    minutes: 1,
+    purpose: "the libraries of web applications against a real MinIO",
+    needs: ["minio", "python3"],
+    ...compatScripts(WEB_CLIENTS, { SERVER: "minio" }),
   },
   {
     name: "applications",

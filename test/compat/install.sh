@@ -7,6 +7,9 @@ here=$(cd "$(dirname "$0")" && pwd)
 : "${SHERD_COMPAT_DIR:=${XDG_CACHE_HOME:-$HOME/.cache}/sherd-compat}"
 MINIO_JS_VERSION=8.0.7
 AWS_SDK_VERSION=3.1175.0
+AWS_SDK_2_VERSION=2.1693.0
+TUS_S3_STORE_VERSION=2.1.0
+TUS_SERVER_VERSION=2.4.7
 
 mkdir -p "$SHERD_COMPAT_DIR"
 cd "$SHERD_COMPAT_DIR" || exit 1
@@ -40,7 +43,8 @@ python_clients() {
 }
 
 node_clients() {
-  wanted="minio@$MINIO_JS_VERSION @aws-sdk/client-s3@$AWS_SDK_VERSION"
+  wanted="minio@$MINIO_JS_VERSION @aws-sdk/client-s3@$AWS_SDK_VERSION aws-sdk@$AWS_SDK_2_VERSION"
+  wanted="$wanted @tus/s3-store@$TUS_S3_STORE_VERSION @tus/server@$TUS_SERVER_VERSION"
   if [ "$(cat node/installed.txt 2>/dev/null)" = "$wanted" ]; then return 0; fi
   rm -rf node
   mkdir -p node

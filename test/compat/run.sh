@@ -3,12 +3,13 @@
 # Each suite prints its checks and its counts; the last line is the sum. SHERD_COMPAT_ENDPOINT=http://… with AWS_ACCESS_KEY_ID
 # and AWS_SECRET_ACCESS_KEY tries the clients on a server that is already running.
 # NODES=4 spreads the requests over four nodes. With KILLS=1 the last of them gets none, and is killed again and again.
+# SERVER=minio starts a real MinIO instead of sherd.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
 . "$here/server.sh"
 : "${SHERD_COMPAT_DIR:=${XDG_CACHE_HOME:-$HOME/.cache}/sherd-compat}"
-export SHERD_COMPAT_DIR
+export SHERD_COMPAT_DIR SHERD_BIN
 
 SUITES=${*:?name the scripts to run, as test/suites.ts does}
 
@@ -29,9 +30,8 @@ if [ "$(node --version 2>/dev/null | sed 's/^v\([0-9]*\).*/\1/')" -lt 20 ] 2>/de
 
 command_of() {
   case $1 in
-    boto3) echo "$python $here/clients/boto3-suite.py" ;;
-    aws-sdk) echo "$node $here/clients/aws-sdk.mjs" ;;
-    minio-js) echo "$node $here/clients/minio-js.mjs" ;;
+    boto3 | django-storages) echo "$python -B $here/clients/$1-suite.py" ;;
+    aws-sdk | aws-sdk-2 | minio-js | tus) echo "$node $here/clients/$1.mjs" ;;
     arrow | pages | takeover | executable | entrypoint | image | libc | chart | kubernetes) echo "sh $here/$1.sh" ;;
     deb | rpm) echo "sh $here/service.sh $1" ;;
     aws | minio-go | minio-java | rclone | s3cmd | restic | mc) echo "sh $here/clients/$1.sh" ;;

@@ -2,7 +2,8 @@
 # start_server FOLDER ARGUMENTS…: runs SHERD_BIN in FOLDER with the caller's environment; sets ADDRESS and SERVER_PID, or
 # returns 1 with the log shown. The server says its address in the log event "listening" (--json, on stdout).
 # start_store FOLDER FLAGS…: the same for an empty store of four drives. With NODES=4 it has so many nodes, and ADDRESS
-# spreads the requests over them (nodes.ts). The caller sets `root` to the top of the repository.
+# spreads the requests over them (nodes.ts). With SERVER=minio it is a real MinIO.
+# The caller sets `root` to the top of the repository.
 
 : "${SHERD_BIN:=$(cd "$(dirname "$0")/../.." && pwd)/dist/sherd}"
 SERVER_PID=
@@ -10,7 +11,9 @@ SERVER_PID=
 start_store() {
   server_folder=$1
   shift
-  if [ "${NODES:-1}" -le 1 ]; then
+  if [ "${SERVER:-}" = minio ]; then
+    launch env PATH="$root/.tools/bin:$PATH" bun "$root/test/compat/minio-server.ts"
+  elif [ "${NODES:-1}" -le 1 ]; then
     start_server "$server_folder" "$@" './d{1...4}'
   else
     launch env SHERD_BIN="$SHERD_BIN" PATH="$root/.tools/bin:$PATH" bun "$root/test/compat/nodes.ts" "$@"

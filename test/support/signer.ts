@@ -1,5 +1,5 @@
 /**
- * Signature V4 for tests: signed headers, presigned URLs, and signatures of chunked bodies. It shares no code with src.
+ * Signature V4 for tests: signed headers, presigned URLs, upload forms and chunked bodies. It shares no code with src.
  */
 import { createHash, createHmac } from "node:crypto";
 
@@ -75,6 +75,30 @@ function canonical(text: string): string {
 function collapse(value: string): string {
   const text = Buffer.from(value, "latin1").toString("utf8");
   return Buffer.from(text.trim().replace(/\s+/g, " "), "utf8").toString("latin1");
+}
+
+export interface FormPolicy {
+  readonly fields?: Readonly<Record<string, string>>;
+  /** Conditions besides those for the fields. */
+  readonly conditions?: readonly unknown[];
+  readonly expiration?: string;
+}
+
+/** Returns the fields of an upload form, with a signed policy that requires the given value in each field. */
+export function signedForm(keys: Keys, bucket: string, wanted: FormPolicy): Record<string, string> {
+  const { fields, conditions = [], expiration = "2100-01-01T00:00:00.000Z" } = wanted;
+  const date = amzDate(Date.now());
+  const signed = {
+    ...fields,
+    "x-amz-algorithm": "AWS4-HMAC-SHA256",
+    "x-amz-credential": `${keys.user}/${scopeOf(keys, date)}`,
+    "x-amz-date": date,
+  };
+
+  const equalities = Object.entries({ bucket, ...signed }).map(([name, value]) => ["eq", `$${name}`, value]);
+  const document = JSON.stringify({ expiration, conditions: [...equalities, ...conditions] });
+  const policy = Buffer.from(document).toString("base64");
+  return { ...signed, policy, "x-amz-signature": hmac(signingKey(keys, date), policy).toString("hex") };
 }
 
 export interface ChunkedForm {

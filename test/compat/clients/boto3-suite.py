@@ -5,24 +5,15 @@ Environment from run.sh: ENDPOINT and the AWS_* credentials. Prints each check a
 import hashlib
 import io
 import os
-import sys
-import traceback
 import urllib.request
 
 import boto3
 from boto3.s3.transfer import TransferConfig
 from botocore.client import Config
 from botocore.exceptions import ClientError
+from checks import check, main
 
 BUCKET = "boto3-%d" % os.getpid()
-CHECKS = []
-
-
-def check(sentence):
-    def register(function):
-        CHECKS.append((sentence, function))
-        return function
-    return register
 
 
 def client(**config):
@@ -356,22 +347,6 @@ def _():
             assert "Errors" not in s3.delete_objects(Bucket=BUCKET, Delete={"Objects": objects, "Quiet": True})
     s3.delete_bucket(Bucket=BUCKET)
     refused("404", s3.head_bucket, Bucket=BUCKET)
-
-
-def main():
-    passed = failed = 0
-    for sentence, function in CHECKS:
-        try:
-            function()
-            passed += 1
-            print("ok   " + sentence)
-        except Exception:
-            failed += 1
-            print("FAIL " + sentence)
-            print("     " + traceback.format_exc().strip().replace("\n", "\n     "))
-        sys.stdout.flush()
-    print("%d passed, %d failed, 0 skipped" % (passed, failed))
-    sys.exit(1 if failed else 0)
 
 
 main()

@@ -1,6 +1,6 @@
 /** Requests of users with few rights and of anonymous callers, uploads by forms, and S3 Select. */
 import { KEYS } from "../../support/server.ts";
-import { amzDate, hmac, type Keys, scopeOf, signingKey } from "../../support/signer.ts";
+import { type FormPolicy, type Keys, signedForm } from "../../support/signer.ts";
 import { tagging } from "./object-cases.ts";
 import { type Case, type Change, family, type Request, type Sequence, type StoredObject } from "./sequence.ts";
 
@@ -89,29 +89,13 @@ const PERMISSIONS = Object.entries(REQUESTS).flatMap(([operation, make]) =>
   RIGHTS.flatMap((actions) => [false, true].map((isAnonymous) => withRights(operation, make, actions, isAnonymous))),
 );
 
-interface FormParts {
-  readonly fields?: Readonly<Record<string, string>>;
-  /** Conditions besides those for the fields. */
-  readonly conditions?: readonly unknown[];
+interface FormParts extends FormPolicy {
   /** Fields that are added or replaced after the policy was signed. */
   readonly later?: Readonly<Record<string, string>>;
-  readonly expiration?: string;
 }
 
-function form(s: Sequence, { fields, conditions = [], later, expiration = "2100-01-01T00:00:00.000Z" }: FormParts) {
-  const date = amzDate(Date.now());
-  const signed = {
-    key: "posted",
-    "x-amz-algorithm": "AWS4-HMAC-SHA256",
-    "x-amz-credential": `${KEYS.user}/${scopeOf(KEYS, date)}`,
-    "x-amz-date": date,
-    ...fields,
-  };
-  const equalities = Object.entries({ bucket: s.bucket, ...signed }).map(([name, value]) => ["eq", `$${name}`, value]);
-  const policy = Buffer.from(JSON.stringify({ expiration, conditions: [...equalities, ...conditions] })).toString(
-    "base64",
-  );
-  const all = { ...signed, policy, "x-amz-signature": hmac(signingKey(KEYS, date), policy).toString("hex"), ...later };
+function form(s: Sequence, { fields, later, ...policy }: FormParts) {
+  const all = { ...signedForm(KEYS, s.bucket, { ...policy, fields: { key: "posted", ...fields } }), ...later };
   const part = (name: string, value: string, more = ""): string =>
     `--B\r\nContent-Disposition: form-data; name="${name}"${more}\r\n\r\n${value}\r\n`;
   const before = Object.entries(all).map(([name, value]) => part(name, value));

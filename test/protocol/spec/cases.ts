@@ -43,7 +43,7 @@ export const SOUND: readonly string[] = [
   "3+3 fences=2 late=0 prompt=second first=put second=remove-if slot=1",
 ];
 
-/** What CI checks of every commit. */
+/** What `make test SUITE=spec` checks, in about a minute. */
 export const SHORT: readonly string[] = ["2+1 fences=1 prompt=second"];
 
 /** Each takes one rule out, and must have a fault. */

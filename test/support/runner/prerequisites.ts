@@ -19,6 +19,7 @@ const PROBES = {
   mergerfs: "command -v mergerfs",
   minio: 'command -v "${MINIO:-minio}"',
   nftables: "command -v nft && command -v ip",
+  nginx: "command -v nginx && command -v openssl",
   python3: "command -v python3",
   root: "unshare --mount --net true",
   S3TESTS_DIR: 'test -d "$S3TESTS_DIR/s3tests"',
