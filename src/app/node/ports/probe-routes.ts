@@ -112,7 +112,7 @@ async function clusterProbe(
   const now = clusterHealth(pools.activeSets, { isHealing: rebuildingIn(pools.activeSets) });
   const headers: ProbeResult["headers"] = [
     [`x-minio-${quorum}-quorum`, String(quorum === "write" ? now.writeQuorum : now.readQuorum)],
-    ["x-minio-storage-class-defaults", "true"],
+    ["x-minio-storage-class-defaults", "false"], // "true" would mean that the parity settings are not yet loaded
   ];
   if (now.healing > 0) headers.push(["x-minio-healing-drives", String(now.healing)]);
 
