@@ -48,15 +48,12 @@ export async function listBuckets(call: Call): Promise<S3Reply> {
   const after = token === "" ? "" : decodeToken(token);
 
   const region = regionShown(call);
+  // Without a configured region, the server responds in every region.
   const wanted = call.query.get("bucket-region") ?? "";
-  if (wanted !== "" && !/^[a-z0-9-]{1,64}$/.test(wanted) && wanted !== region) {
-    throw new WireError("InvalidArgument", `Argument value ${wanted.slice(0, 64)} is not a valid AWS Region`, {
-      argumentName: "bucket-region",
-    });
-  }
+  const isHere = wanted === "" || wanted === region || call.objects.region === "";
 
   const isWanted = (name: string): boolean => name.startsWith(prefix) && name > after;
-  const all = wanted === "" || wanted === region ? await visibleBuckets(call, isWanted, max + 1) : [];
+  const all = isHere ? await visibleBuckets(call, isWanted, max + 1) : [];
   const page = all.slice(0, max);
 
   const showsRegion = ["prefix", "max-buckets", "continuation-token", "bucket-region"].some((name) =>
@@ -96,15 +93,9 @@ function arnOf(bucket: string): string {
   return `arn:aws:s3:::${bucket}`;
 }
 
+/** Returns the page size. An unusable value counts as none, as on MinIO, where AWS refuses the request. */
 function bucketsMaxFrom(value: string): number {
-  if (value === "") return BUCKETS_MAX;
-  if (!/^\d{1,9}$/.test(value) || Number(value) < 1 || Number(value) > BUCKETS_MAX) {
-    throw new WireError("InvalidArgument", `Argument max-buckets must be an integer between 1 and ${BUCKETS_MAX}.`, {
-      argumentName: "max-buckets",
-      argumentValue: value,
-    });
-  }
-  return Number(value);
+  return /^0*[1-9]\d*$/.test(value) ? Math.min(Number(value), BUCKETS_MAX) : BUCKETS_MAX;
 }
 
 export async function createBucket(call: Call): Promise<S3Reply> {

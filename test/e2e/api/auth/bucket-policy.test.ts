@@ -237,13 +237,17 @@ test("a request that names an expected owner is served from that owner's buckets
   const get = (expected: string): Promise<Answer> =>
     s3.call("GET", "/bucket/home/k", { headers: { "x-amz-expected-bucket-owner": expected } });
   expect((await get(owner)).status).toBe(200);
-  expect((await get("111122223333")).code).toBe("AccessDenied");
+  expect((await get("0".repeat(64))).code).toBe("AccessDenied");
   const copy = (expected: string): Promise<Answer> =>
     s3.call("PUT", "/bucket/copied", {
       headers: { "x-amz-copy-source": "bucket/home/k", "x-amz-source-expected-bucket-owner": expected },
     });
   expect((await copy(owner)).status).toBe(200);
-  expect((await copy("111122223333")).code).toBe("AccessDenied");
+  expect((await copy("0".repeat(64))).code).toBe("AccessDenied");
+
+  // An application that was written for AWS names its account there, which MinIO ignores.
+  expect((await get("111122223333")).status).toBe(200);
+  expect((await copy("111122223333")).status).toBe(200);
 });
 
 test("a policy without statements removes the one that was there, for clients of MinIO", async () => {

@@ -135,7 +135,6 @@ test("a server with a region accepts only that location constraint [slow]", asyn
     ]);
     expect(texts((await listed("bucket-region=eu-west-1")).text, "Name")).toEqual(["here", "named-0", "named-1"]);
     expect(texts((await listed("bucket-region=us-east-1")).text, "Name")).toEqual([]);
-    expect((await listed("bucket-region=Elsewhere")).code).toBe("InvalidArgument");
   } finally {
     await placed.stop();
   }

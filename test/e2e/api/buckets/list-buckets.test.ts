@@ -32,9 +32,17 @@ test("prefixes and pages of one bucket list every bucket once", async () => {
   expect(seen).toEqual(["alpha", "alpine", "beta"]);
 });
 
-test("invalid page sizes and tokens are refused", async () => {
-  for (const query of ["max-buckets=0", "max-buckets=x", "max-buckets=-1", "continuation-token=%00%01"])
-    expect({ query, code: (await s3.call("GET", "/", { query })).code }).toEqual({ query, code: "InvalidArgument" });
+test("an unusable page size, or any region on a server without one, lists every bucket", async () => {
+  const sizes = ["0", "-1", "x", "10001", "9".repeat(400)].map((size) => `max-buckets=${size}`);
+
+  for (const query of [...sizes, "bucket-region=eu-west-1", "bucket-region=%21"]) {
+    const names = texts((await s3.call("GET", "/", { query })).text, "Name");
+    expect({ query, names }).toEqual({ query, names: ["alpha", "alpine", "beta"] });
+  }
+});
+
+test("an invalid token is refused", async () => {
+  expect((await s3.call("GET", "/", { query: "continuation-token=%00%01" })).code).toBe("InvalidArgument");
 });
 
 test("a folder made by hand on the drives is a bucket, and folders of file systems and desktops are not", async () => {

@@ -95,15 +95,12 @@ test("every operation with a number refuses invalid and too large ones", async (
       ["keys V2", s3.call("GET", "/bucket", { query: `list-type=2&max-keys=${number}` })],
       ["versions", s3.call("GET", "/bucket", { query: `versions&max-keys=${number}` })],
       ["uploads", s3.call("GET", "/bucket", { query: `uploads&max-uploads=${number}` })],
-      ["buckets", s3.call("GET", "/", { query: `max-buckets=${number}` })],
     ];
     for (const [what, answer] of asked)
       expect([number.slice(0, 24), what, (await answer).status]).toEqual([number.slice(0, 24), what, 400]);
   }
   for (const query of ["max-keys=2147483648", "list-type=2&max-keys=2147483648"])
     expect((await s3.call("GET", "/bucket", { query })).code).toBe("InvalidArgument");
-  for (const query of ["max-buckets=0", "max-buckets=10001"])
-    expect((await s3.call("GET", "/", { query })).code).toBe("InvalidArgument");
 });
 
 test("impossible lengths are refused before a byte is stored", async () => {
