@@ -1,4 +1,4 @@
-/** Requests of users with few rights and of anonymous callers, uploads by forms, and S3 Select. */
+/** Requests of users with few rights, of anonymous callers and of web pages, uploads by forms, and S3 Select. */
 import { KEYS } from "../../support/server.ts";
 import { type FormPolicy, type Keys, signedForm } from "../../support/signer.ts";
 import { tagging } from "./object-cases.ts";
@@ -85,6 +85,12 @@ function withRights(operation: string, make: Make, actions: readonly string[], i
   return { name, needs: "versioned", run };
 }
 
+const withBearerToken = (method: string): Make => onObject(method, { headers: { authorization: "Bearer abc" } });
+/** A token for another service must not change what anybody may do. */
+const FOREIGN_TOKENS = Object.entries({ GetObject: "GET", HeadObject: "HEAD" }).flatMap(([operation, method]) =>
+  RIGHTS.map((actions) => withRights(`${operation} with a bearer token`, withBearerToken(method), actions, true)),
+);
+
 const PERMISSIONS = Object.entries(REQUESTS).flatMap(([operation, make]) =>
   RIGHTS.flatMap((actions) => [false, true].map((isAnonymous) => withRights(operation, make, actions, isAnonymous))),
 );
@@ -138,6 +144,46 @@ const FORMS = family("PostObject", {
   ),
 });
 
+const ORIGIN = { origin: "http://example.test" };
+const PAGE_REQUESTS: Readonly<Record<string, Make>> = {
+  GetObject: onObject("GET", { query: "response-content-disposition=attachment" }),
+  HeadObject: onObject("HEAD"),
+  "GetObject without a signature": onObject("GET", { anonymous: true }),
+  PutObject: onObject("PUT", { body: "x", headers: { "content-type": "text/plain" } }),
+  PostObject: (_, s) => form(s, { fields: { "content-type": "text/plain" } }),
+  ListObjectsV2: onBucket("GET", "list-type=2"),
+  AssumeRoleWithWebIdentity: () => ({
+    method: "POST",
+    path: "/",
+    anonymous: true,
+    headers: { "content-type": "application/x-www-form-urlencoded" },
+    body: "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&WebIdentityToken=abc",
+  }),
+  Health: () => ({ method: "GET", path: "/minio/health/live", anonymous: true }),
+  PolicyInfo: () => ({ method: "GET", path: "info-canned-policy", query: "name=readonly" }),
+};
+const FROM_PAGES = Object.entries(PAGE_REQUESTS).flatMap(([operation, make]) =>
+  family(`${operation} from a page`, {
+    base: async (s) => {
+      const request = make(await s.object(), s);
+      return { ...request, headers: { ...request.headers, ...ORIGIN } };
+    },
+  }),
+);
+const PREFLIGHTS = family("Preflight", {
+  base: (s) => ({
+    method: "OPTIONS",
+    path: s.anyPath(),
+    anonymous: true,
+    headers: { ...ORIGIN, "access-control-request-method": "PUT" },
+  }),
+  variants: {
+    "with headers": { headers: { "access-control-request-headers": "authorization,x-amz-date" } },
+    "missing bucket": { path: "/no-such-bucket/k" },
+    "no bucket": { path: "/" },
+  },
+});
+
 const select = (sql: string, output = "<CSV/>"): string =>
   `<SelectObjectContentRequest><Expression>${sql}</Expression><ExpressionType>SQL</ExpressionType><InputSerialization><CSV><FileHeaderInfo>USE</FileHeaderInfo></CSV></InputSerialization><OutputSerialization>${output}</OutputSerialization></SelectObjectContentRequest>`;
 const QUERIES = [
@@ -161,4 +207,11 @@ const SELECTS = family("SelectObjectContent", {
   },
 });
 
-export const ACCESS_CASES: readonly Case[] = [...PERMISSIONS, ...FORMS, ...SELECTS];
+export const ACCESS_CASES: readonly Case[] = [
+  ...PERMISSIONS,
+  ...FOREIGN_TOKENS,
+  ...FORMS,
+  ...FROM_PAGES,
+  ...PREFLIGHTS,
+  ...SELECTS,
+];

@@ -60,10 +60,6 @@ const BUCKETS = [
       },
     },
   }),
-  // A valid ListBuckets would show every bucket that only one of the servers has made.
-  ...["max-buckets=0", "bucket-region=%21"].flatMap((query) =>
-    family(`ListBuckets with ${query}`, { base: () => ({ method: "GET", path: "/", query }) }),
-  ),
   ...family("HeadBucket", {
     base: ({ path }) => ({ method: "HEAD", path }),
     variants: { ...NO_BUCKET, ...named("ab", "UPPER") },
@@ -89,14 +85,6 @@ const BUCKETS = [
   }),
   ...family("PATCH of a bucket", { base: ({ path }) => ({ method: "PATCH", path }) }),
   ...family("POST of an object", { base: (s) => ({ method: "POST", path: s.anyPath() }) }),
-  ...family("Preflight", {
-    base: (s) => ({
-      method: "OPTIONS",
-      path: s.anyPath(),
-      anonymous: true,
-      headers: { origin: "http://example.test", "access-control-request-method": "PUT" },
-    }),
-  }),
 ];
 
 const filled = (query: string) => async (s: Sequence) => {

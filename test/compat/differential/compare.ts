@@ -15,6 +15,10 @@ type Fields = Map<string, string[]>;
 
 /** Headers that describe the connection or the length of what is compared anyway. */
 const TRANSPORT = /^(?:date|connection|keep-alive|transfer-encoding|content-length)$/;
+const EXPOSED = "access-control-expose-headers";
+/** The Fetch standard's safelist of response headers, and the headers of CORS itself. */
+const NEVER_HIDDEN =
+  /^(?:cache-control|content-(?:language|length|type)|expires|last-modified|pragma|access-control-.*)$/;
 /** Fields whose value is different in every response, or for every server. Only their presence is compared. */
 const VOLATILE = /(?:x-amz-request-id|x-amz-id-2|RequestId|HostId|SecretAccessKey|SessionToken|AccessKeyId)$/;
 /** Fields that hold an id of the server's choice, which later requests send back. */
@@ -50,9 +54,12 @@ export class Ids {
 /** Returns one line for each difference: `field: sherd's value | MinIO's value`. A missing value is "-". */
 export function differences(method: string, ours: Received, theirs: Received, ids: Ids): string[] {
   const [status, other] = [statusOf(ours), statusOf(theirs)];
-  if (status !== other) return [`status: ${status} | ${other}`];
+  const lines = status === other ? [] : [`status: ${status} | ${other}`];
+  // Browsers take any success of a preflight request alike, and go on to its headers.
+  const isPassedPreflight = method === "OPTIONS" && ours.status < 300 && theirs.status < 300;
+  if (status !== other && !isPassedPreflight) return lines;
+
   const [left, right] = [fieldsOf(method, ours), fieldsOf(method, theirs)];
-  const lines: string[] = [];
   for (const name of new Set([...left.keys(), ...right.keys()])) {
     const [a = [], b = []] = [left.get(name), right.get(name)];
     if (UNORDERED.test(name)) for (const values of [a, b]) values.sort();
@@ -74,12 +81,8 @@ function shown(values: readonly string[]): string {
 
 function fieldsOf(method: string, answer: Received): Fields {
   const fields: Fields = new Map();
-  for (const [name, value] of answer.headers)
-    if (
-      !TRANSPORT.test(name) ||
-      (name === "content-length" && method === "HEAD" && answer.headers.has("etag") && answer.status < 300)
-    )
-      add(fields, `header ${name}`, value);
+  addHeaders(fields, method, answer);
+
   const { text, json = /^\{/.test(text) ? JSON.parse(text) : null } = answer;
   if (text.includes(":message-type")) addEvents(fields, answer.body);
   else if (typeof json === "string") add(fields, "text", json);
@@ -88,6 +91,31 @@ function fieldsOf(method: string, answer: Received): Fields {
   else if (text !== "")
     add(fields, "body", text.length <= 40 ? text : createHash("md5").update(answer.body).digest("hex"));
   return fields;
+}
+
+/**
+ * Adds the headers as `object header NAME` if the response serves an object, as `error header NAME` for an error or a
+ * 304, and otherwise as `header NAME`. A known difference can then excuse a header for one kind of response only.
+ */
+function addHeaders(fields: Fields, method: string, { status, headers }: Received): void {
+  const isObject = (method === "GET" || method === "HEAD") && status < 300 && headers.has("etag");
+  let kind = status >= 400 || status === 304 ? "error header" : "header";
+  if (isObject) kind = "object header";
+
+  for (const [name, value] of headers) {
+    const isSize = name === "content-length" && method === "HEAD" && isObject;
+    if (isSize || !(TRANSPORT.test(name) || name === EXPOSED)) add(fields, `${kind} ${name}`, value);
+  }
+
+  if (method === "OPTIONS" || !headers.has("access-control-allow-origin")) return;
+  for (const name of hiddenHeaders(headers)) add(fields, "hidden from pages", name);
+}
+
+/** Returns the headers that a page of another origin cannot read. The servers' lists are compared by this effect. */
+function hiddenHeaders(headers: Received["headers"]): string[] {
+  const exposed = (headers.get(EXPOSED) ?? "").toLowerCase().split(/\s*,\s*/);
+  if (exposed.includes("*")) return [];
+  return [...headers.keys()].filter((name) => !exposed.includes(name) && !NEVER_HIDDEN.test(name)).sort();
 }
 
 function add(fields: Fields, name: string, value: string): void {

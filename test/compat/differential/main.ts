@@ -24,14 +24,16 @@ const CASES = [...OBJECT_CASES, ...BUCKET_CASES, ...ACCESS_CASES, ...ADMIN_CASES
   new RegExp(ONLY ?? "").test(name),
 );
 
-const PATTERNS = KNOWN_DIFFERENCES.flatMap((row) => row.patterns.map((text) => ({ row, pattern: compiled(text) })));
+const PATTERNS = KNOWN_DIFFERENCES.flatMap((row) =>
+  row.patterns.map((text) => ({ row, text, pattern: compiled(text) })),
+);
 
 class Run {
   requests = 0;
   /** Differences without a row, and where each was first seen. */
   readonly unexplained = new Map<string, string>();
   readonly explained = new Set<string>();
-  readonly usedRows = new Set<unknown>();
+  readonly usedPatterns = new Set<string>();
 
   constructor(private readonly servers: { readonly sherd: Server; readonly minio: Server }) {}
 
@@ -55,14 +57,14 @@ class Run {
   }
 
   private report(difference: string, where: string): boolean {
-    const row = PATTERNS.find(({ pattern }) => pattern.test(difference))?.row;
-    if (row === undefined) {
+    const known = PATTERNS.find(({ pattern }) => pattern.test(difference));
+    if (known === undefined) {
       if (!this.unexplained.has(difference)) this.unexplained.set(difference, where);
       return true;
     }
     this.explained.add(difference);
-    this.usedRows.add(row);
-    return row.diverges !== true;
+    this.usedPatterns.add(known.text);
+    return known.row.diverges !== true;
   }
 }
 
@@ -107,10 +109,9 @@ if (new RegExp(ONLY ?? "").test("starts")) {
 
 if (VERBOSE === "1") for (const difference of [...run.explained].sort()) console.log(`known: ${difference}`);
 for (const [difference, where] of [...run.unexplained].sort()) console.log(`${difference}\n    ${where}`);
-for (const row of KNOWN_DIFFERENCES)
-  if (!ONLY && !run.usedRows.has(row)) console.log(`not seen in this run: ${row.when}`);
+for (const { text } of PATTERNS) if (!ONLY && !run.usedPatterns.has(text)) console.log(`not seen in this run: ${text}`);
 console.log(
   `${CASES.length} cases, ${run.requests} requests to each server; a difference reads "field: sherd | MinIO"`,
 );
-console.log(`${run.usedRows.size} passed, ${run.unexplained.size} failed, 0 skipped`);
+console.log(`${run.usedPatterns.size} passed, ${run.unexplained.size} failed, 0 skipped`);
 process.exitCode = run.unexplained.size > 0 ? 1 : 0;

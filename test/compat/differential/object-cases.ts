@@ -101,6 +101,7 @@ const NEW_VERSION = withHeaders(
   "x-amz-server-side-encryption: nonsense",
   "x-amz-server-side-encryption-customer-algorithm: AES256",
   "x-amz-expected-bucket-owner: 123456789012",
+  "x-amz-expected-bucket-owner: somebody-else",
   "x-amz-request-payer: requester",
   "x-amz-acl:",
   "x-amz-storage-class:",
@@ -385,7 +386,6 @@ const READ_VARIANTS = {
     `if-unmodified-since: ${PAST}`,
     `if-unmodified-since: ${FUTURE}`,
     "x-amz-server-side-encryption: AES256",
-    "origin: http://example.test",
   ),
   ...withQueries(
     "partNumber=1",
