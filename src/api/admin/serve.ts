@@ -44,10 +44,14 @@ export function isAdminPath(rawPath: string): boolean {
   return rawPath.startsWith(PREFIX) || rawPath.startsWith(KMS_PREFIX);
 }
 
-/** Returns the part of the admin API that a request is for. A path without an operation counts as "admin". */
-export function adminApiOf(request: HttpRequest): AdminOperation["api"] {
+/**
+ * Returns the part of the admin API that a request is for, or that a browser's preflight request announces. A path
+ * without an operation counts as "admin".
+ */
+export function adminApiOf({ method, rawPath, headers }: HttpRequest): AdminOperation["api"] {
+  const announced = method === "OPTIONS" ? headers.get("access-control-request-method") : undefined;
   try {
-    return operationOf(request).operation.api;
+    return operationOf({ method: announced ?? method, rawPath }).operation.api;
   } catch (error) {
     if (error instanceof AdminError) return "admin";
     throw error;
@@ -113,7 +117,7 @@ class AdminSurface implements Surface {
 }
 
 /** Finds the operation of a request, and the names in its path. Throws AdminError. */
-function operationOf(request: HttpRequest) {
+function operationOf(request: Pick<HttpRequest, "method" | "rawPath">) {
   const api = request.rawPath.startsWith(KMS_PREFIX) ? "kms" : "admin";
   const path = request.rawPath.slice((api === "kms" ? KMS_PREFIX : PREFIX).length);
 

@@ -126,6 +126,7 @@ import {
   unlessDenied,
 } from "./rights/operation-rights.ts";
 import { toReplicate } from "./rights/replica-rights.ts";
+import { isStandardHeader } from "./wire/query.ts";
 
 /** Columns of a row that differ from the defaults in `op`. */
 type Columns = Partial<Omit<Operation, "name" | "method" | "target" | "run">>;
@@ -555,7 +556,7 @@ const HARMLESS = /^(x-id|versionId|X-Amz-.*|AWSAccessKeyId|Signature|Expires|res
  * (`If-None-Match=*`) or the client's own. They are ignored, as on AWS and MinIO.
  */
 function mayMeanMore(target: OperationTarget, key: string, value: string): boolean {
-  if (HARMLESS.test(key)) return false;
+  if (HARMLESS.test(key) || isStandardHeader(key)) return false;
   return value === "" || key === "partNumber" || SUB_RESOURCES[target].has(key);
 }
 

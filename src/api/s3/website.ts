@@ -5,6 +5,7 @@
 
 import { OperatingError } from "#base/core/errors.ts";
 import type { ByteSink } from "#base/core/streams/byte-stream.ts";
+import { schemeShown } from "#base/http/forwarded.ts";
 import { type HeaderList, type HttpResponder, headerValue } from "#base/http/response.ts";
 import type { HttpRequest } from "#base/http/server.ts";
 import { locationOf, parseStoredWebsite, routeOf, type Website, type WebsiteRedirect } from "#domain/bucket/website.ts";
@@ -92,8 +93,10 @@ async function siteDocument(visit: WebsiteVisit): Promise<Website> {
 }
 
 async function redirect(visit: WebsiteVisit, to: WebsiteRedirect, prefix: string): Promise<number> {
-  const host = visit.request.headers.get("host") ?? "";
-  const location = locationOf(to, { key: visit.key, host, isTls: visit.request.isTls, prefix });
+  const { headers } = visit.request;
+  // A cache may show this redirect to others, so no header turns https into http.
+  const isTls = visit.request.isTls || schemeShown(headers, false) === "https";
+  const location = locationOf(to, { key: visit.key, host: headers.get("host") ?? "", isTls, prefix });
   await visit.response.send(to.code, [["Location", location], ...visit.commonHeaders], "");
   return to.code;
 }

@@ -12,8 +12,14 @@ export function derivedExchange(
   const { method, rawPath, rawQuery, headers, remoteAddress, isTls, frontEnd, body, signal } = outer.request;
   const kept = { method, rawPath, rawQuery, headers, remoteAddress, isTls, frontEnd, body, signal };
 
+  const request = { ...kept, clientConnection: outer.request.clientConnection, clientCertificate: null, ...changes };
+  return exchangeWith(outer, request, response);
+}
+
+/** Returns an exchange of the same client with this request and this response. */
+export function exchangeWith(outer: HttpExchange, request: HttpRequest, response: HttpResponder): HttpExchange {
   return {
-    request: { ...kept, clientConnection: outer.request.clientConnection, clientCertificate: null, ...changes },
+    request,
     response,
     signedBy: (user, accessKey) => outer.signedBy(user, accessKey),
     named: (operation) => outer.named(operation),

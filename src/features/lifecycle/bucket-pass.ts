@@ -11,7 +11,6 @@ import { PASS, type PassState } from "#base/responses/lifecycle.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { hasStarted } from "#domain/bucket/lifecycle-start.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
-import { ObjectError } from "#domain/object/context/errors.ts";
 import { previewKey } from "#domain/object/expire-key.ts";
 import { abortUpload } from "#domain/object/multipart.ts";
 import type { UploadRef } from "#store/erasure/store.ts";
@@ -122,12 +121,8 @@ export class BucketPass {
       if (current === null || revisionOf(current) !== this.pass.revision) return;
 
       const by = { accessKey: null, signal: this.run.signal };
-      try {
-        await abortUpload(objects, { bucket, key, uploadId, initiatedMs: null, by });
-      } catch (error) {
-        if (error instanceof ObjectError && error.code === "NoSuchUpload") return; // completed or aborted meanwhile
-        throw error;
-      }
+      const wasOpen = await abortUpload(objects, { bucket, key, uploadId, initiatedMs: null, by });
+      if (!wasOpen) return;
       actions.totals.uploads++;
     }
     this.sink.aborted(key, ruleId);

@@ -149,14 +149,6 @@ const REFUSED: readonly KnownDifference[] = [
     patterns: ["DeleteObjects [anybody may {GetObject,PutObject,ListBucket}]: status: 403 AccessDenied | 200"],
   },
   {
-    when: "aborting a multipart upload that does not exist",
-    sherd: "404 `NoSuchUpload`",
-    minio: "204",
-    why: "as on AWS: the upload may already be complete",
-    forUsers: true,
-    patterns: ["AbortMultipartUpload [{aborted,another key}]: status: 404 NoSuchUpload | 204"],
-  },
-  {
     when: "reading the tags of a bucket after an empty set was put, or its policy after one without statements; listing the remote targets of a bucket that has none",
     sherd: "404",
     minio: "200 and nothing, in some states and releases",
@@ -252,14 +244,11 @@ const OTHER_ERRORS: readonly KnownDifference[] = [
     ],
   },
   {
-    when: "a GET or HEAD of a missing key",
-    sherd: "404 for callers with `s3:ListBucket`, 403 for others",
-    minio: "404 for callers with `s3:GetObject`",
+    when: "a GET or HEAD of a missing key, by a caller who may list the bucket but not read the key",
+    sherd: "404",
+    minio: "403, in some cases",
     why: AWS,
-    forUsers: true,
-    patterns: [
-      "GetObject of a missing key [*]: status: {403 AccessDenied | 404 NoSuchKey,404 NoSuchKey | 403 AccessDenied}",
-    ],
+    patterns: ["GetObject of a missing key [*]: status: 404 NoSuchKey | 403 AccessDenied"],
   },
   {
     when: "an upload whose checksum does not match",

@@ -101,19 +101,23 @@ export function authenticate(request: HttpRequest, query: Query, options: AuthOp
   const isPresignedV4 = query.length > 0 && query.some(([k]) => k === "X-Amz-Credential" || k === "X-Amz-Signature");
   const isPresignedV2 = query.length > 0 && query.some(([k]) => k === "AWSAccessKeyId");
 
-  // A browser behind a proxy with Basic authentication sends that with every presigned URL. MinIO ignores it too.
-  const isForProxy = (isPresignedV4 || isPresignedV2) && authorization?.startsWith("Basic ") === true;
-  const isHeaderSigned = authorization !== undefined && !isForProxy;
-  if (Number(isHeaderSigned) + Number(isPresignedV4) + Number(isPresignedV2) > 1) {
+  if (Number(isAwsScheme(authorization)) + Number(isPresignedV4) + Number(isPresignedV2) > 1) {
     throw new WireError("InvalidRequest", "Only one authentication mechanism is allowed.");
   }
 
   if (isPresignedV2 || authorization?.startsWith("AWS ")) return authenticateV2(request, query, options, hostBucket);
   if (isPresignedV4) return authenticatePresigned(request, query, options);
-  if (authorization === undefined) return anonymousIdentity(request, query);
-  if (authorization.startsWith("Bearer ")) throw new WireError("AccessDenied", "Access Denied");
-  if (!authorization.startsWith("AWS4-HMAC-SHA256")) throw unsupportedScheme(authorization);
-  return authenticateHeader(request, query, authorization, options);
+  if (authorization?.startsWith("AWS4-HMAC-SHA256")) return authenticateHeader(request, query, authorization, options);
+  if (authorization === undefined || /^bearer\b/i.test(authorization)) return anonymousIdentity(request, query);
+  throw unsupportedScheme(authorization);
+}
+
+/**
+ * Whether an Authorization header is meant for this server. Applications and sign-in proxies add their own credentials
+ * to every request. Such a header is ignored next to a presigned URL or a form, and a bearer token is always ignored.
+ */
+export function isAwsScheme(authorization: string | undefined): boolean {
+  return authorization?.startsWith("AWS") === true;
 }
 
 /** Returns the error for an unknown scheme. It repeats the scheme but not the credentials after it. */
@@ -131,7 +135,7 @@ function unsupportedScheme(authorization: string): WireError {
 }
 
 function anonymousIdentity(request: HttpRequest, query: Query): Identity {
-  if (sessionTokenOf(request, query) !== undefined) throw new WireError("AccessDenied", "Access Denied");
+  if (sessionTokenOf(request, query)) throw new WireError("AccessDenied", "Access Denied");
   return unsignedIdentity(anonymousPayload(request));
 }
 
@@ -149,7 +153,7 @@ function unsignedIdentity(payload: PayloadMode): Identity {
 }
 
 function anonymousPayload(request: HttpRequest): PayloadMode {
-  const hash = request.headers.get("x-amz-content-sha256") ?? UNSIGNED_PAYLOAD;
+  const hash = request.headers.get("x-amz-content-sha256") || UNSIGNED_PAYLOAD;
   if (isSignedStream(hash)) throw new WireError("InvalidRequest", "Signed chunks need a signed request.");
   return payloadMode(hash, null);
 }

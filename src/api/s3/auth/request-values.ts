@@ -269,7 +269,8 @@ export class RequestValues implements ConditionValues {
   }
 
   private header(name: string): string | undefined {
-    return this.headers === null ? this.facts.request.headers.get(name) : this.headers[name];
+    // An empty condition has no effect, so it must not satisfy a policy that demands a condition.
+    return (this.headers === null ? this.facts.request.headers.get(name) : this.headers[name]) || undefined;
   }
 
   private lockValue(header: string): string | undefined {

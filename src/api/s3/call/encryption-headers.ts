@@ -31,12 +31,12 @@ function customerHeaders(prefix: string) {
  */
 export function encryptionFrom(call: Call): Encryption | undefined {
   const key = customerKeyFrom(call);
-  const algorithm = call.parameter(PREFIX);
+  const algorithm = call.parameterAsSent(PREFIX);
   const keyId = call.parameter(KMS_KEY);
-  const context = call.parameter(`${PREFIX}-context`);
+  const context = call.parameterAsSent(`${PREFIX}-context`);
 
   if (algorithm === undefined) {
-    if (keyId !== undefined || context !== undefined) {
+    if (call.parameterAsSent(KMS_KEY) !== undefined || context !== undefined) {
       throw invalidArgument("A KMS key or context needs x-amz-server-side-encryption: aws:kms.", PREFIX);
     }
     return key === undefined ? undefined : { kind: "SSE-C", key };
@@ -72,9 +72,9 @@ export function encryptionFrom(call: Call): Encryption | undefined {
  */
 export function customerKeyFrom(call: Call, of: keyof typeof CUSTOMER_KEY = "object"): Uint8Array | undefined {
   const names = CUSTOMER_KEY[of];
-  const algorithm = call.parameter(names.algorithm);
-  const encoded = call.parameter(names.key);
-  const md5 = call.parameter(names.md5);
+  const algorithm = call.parameterAsSent(names.algorithm);
+  const encoded = call.parameterAsSent(names.key);
+  const md5 = call.parameterAsSent(names.md5);
   if (algorithm === undefined && encoded === undefined && md5 === undefined) return undefined;
 
   if (!call.request.isTls) {

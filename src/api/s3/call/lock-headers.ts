@@ -12,9 +12,9 @@ const LOCK_HEADER = "x-amz-object-lock-";
  * or incomplete, or if the date is not in the future.
  */
 export function lockFrom(call: Call): RequestedLock {
-  const mode = call.parameter(`${LOCK_HEADER}mode`);
-  const date = call.parameter(`${LOCK_HEADER}retain-until-date`);
-  const hold = call.parameter(`${LOCK_HEADER}legal-hold`)?.toUpperCase();
+  const mode = call.parameterAsSent(`${LOCK_HEADER}mode`);
+  const date = call.parameterAsSent(`${LOCK_HEADER}retain-until-date`);
+  const hold = call.parameterAsSent(`${LOCK_HEADER}legal-hold`)?.toUpperCase();
 
   if (hold !== undefined && hold !== "ON" && hold !== "OFF") {
     throw invalidArgument("The legal hold must be ON or OFF.", `${LOCK_HEADER}legal-hold`, hold);

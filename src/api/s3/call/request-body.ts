@@ -61,7 +61,7 @@ class CheckedBody implements ObjectBody {
   ) {
     const { request } = call;
     const { payload } = call.identity;
-    this.md5 = contentMd5(request.headers.get("content-md5"));
+    this.md5 = contentMd5(request.headers.get("content-md5") ?? call.parameter("content-md5"));
     this.sha256 = payload.kind === "plain" ? payload.sha256 : null;
     this.value = declared?.value ?? null;
     this.digests =

@@ -29,10 +29,10 @@ export async function serveMember(
   deps: { readonly withBody: boolean; readonly overrideHeaders: (headers: Header[]) => void },
 ): Promise<null> {
   refuseUnsupported(call);
-  if (call.query.has("partNumber")) {
+  if (call.query.get("partNumber")) {
     throw new WireError("InvalidPartNumber", "Members of an archive have no part numbers.");
   }
-  if (call.request.headers.has("range")) {
+  if (call.request.headers.get("range")) {
     throw new WireError("InvalidRange", "Ranges of archive members are not supported.");
   }
 

@@ -153,11 +153,9 @@ class Archive implements Disposable {
     if (!(await this.call.access.may(reading))) return this.deny(key, reading);
     this.call.sending = reading;
 
-    await using opened = await openObject(objects, { bucket, key, conditions: {} }).catch(async (error: unknown) => {
+    await using opened = await openObject(objects, { bucket, key, conditions: {} }).catch((error: unknown) => {
       if (!(error instanceof ObjectError)) throw error;
-      // As in a GET, only a caller who may list learns that a key does not exist.
-      if (error.code === "NoSuchKey" && !(await mayList(this.call, key))) this.deny(key, onListing(bucket, key));
-      else this.note(key, error.message);
+      this.note(key, error.message);
       return null;
     });
     if (opened === null) return;

@@ -40,7 +40,7 @@ export async function getBucketLifecycle(call: Call): Promise<S3Reply> {
 
 export async function putBucketLifecycle(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "LifecycleConfiguration");
-  const minimum = call.parameter(TRANSITION_MINIMUM) || DEFAULT_MINIMUM;
+  const minimum = call.parameter(TRANSITION_MINIMUM) ?? DEFAULT_MINIMUM;
   if (minimum !== DEFAULT_MINIMUM && minimum !== "varies_by_storage_class") {
     throw new WireError("InvalidRequest", `Invalid TransitionDefaultMinimumObjectSize found: ${minimum.slice(0, 64)}`);
   }

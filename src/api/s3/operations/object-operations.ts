@@ -227,7 +227,7 @@ function requestedRange(call: Call, info: VersionInfo): ByteRange | null {
   if (range === undefined) return null;
 
   const ifRange = headers.get("if-range");
-  const isSame = ifRange === undefined || ifRange === quoted(info.etag) || ifRange === httpDate(info.modTimeNs);
+  const isSame = !ifRange || ifRange === quoted(info.etag) || ifRange === httpDate(info.modTimeNs);
   return isSame ? rangeFrom(range, info.sizeBytes) : null;
 }
 
@@ -255,8 +255,8 @@ async function streamContent(call: Call, opened: OpenedObject, what: ContentToSe
 
 function requestedPart(call: Call): number | null {
   const value = call.query.get("partNumber");
-  if (value === undefined) return null;
-  if (call.request.headers.has("range")) {
+  if (!value) return null;
+  if (call.request.headers.get("range")) {
     throw new WireError("InvalidRequest", "Cannot specify both Range header and partNumber query parameter.");
   }
   return partNumberFrom(value);
@@ -310,8 +310,8 @@ function refuseOverridesOfAnonymous(call: Call): void {
   const { identity, query } = call;
   if (identity.authType !== "") return;
 
-  const mayShow = !/^attachment\s*(?:;|$)/i.test(query.get("response-content-disposition") ?? "attachment");
-  if (mayShow || query.has("response-content-type") || query.has("response-content-encoding")) {
+  const mayShow = !/^attachment\s*(?:;|$)/i.test(query.get("response-content-disposition") || "attachment");
+  if (mayShow || query.get("response-content-type") || query.get("response-content-encoding")) {
     throw new WireError(
       "InvalidRequest",
       "Request specific response headers cannot be used for anonymous GET requests.",
@@ -323,7 +323,7 @@ function overrideHeaders(call: Call, headers: Header[]): void {
   if (call.query.size === 0) return;
   for (const [parameter, name] of Object.entries(OVERRIDES)) {
     const value = call.query.get(parameter);
-    if (value === undefined) continue;
+    if (!value) continue;
 
     // biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds control characters
     if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value)) {

@@ -27,7 +27,7 @@ export async function selectObjectContent(call: Call): Promise<S3Reply | null> {
   if (call.query.get("select-type") !== "2") {
     throw new WireError("InvalidRequest", "The select-type of SelectObjectContent must be 2.");
   }
-  if (call.request.headers.has("range")) {
+  if (call.request.headers.get("range")) {
     throw new WireError("UnsupportedRangeHeader", "A Range header is not supported for this operation.");
   }
   refuseUnsupported(call);

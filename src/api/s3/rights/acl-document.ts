@@ -46,7 +46,7 @@ export function aclFromHeaders(
 ): Acl | null {
   const canned = call.parameter("x-amz-acl");
   const grants = grantsFrom(call, accounts);
-  if (canned === undefined || canned === "") return grants.length === 0 ? null : { owner, grants: bounded(grants) };
+  if (canned === undefined) return grants.length === 0 ? null : { owner, grants: bounded(grants) };
 
   if (grants.length > 0) {
     throw new WireError("InvalidRequest", "Specifying both Canned ACLs and Header Grants is not allowed");

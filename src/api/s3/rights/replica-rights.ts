@@ -73,7 +73,7 @@ function toWrite(call: Call): WantedAccess {
  * version, or to bypass a GOVERNANCE retention.
  */
 export function requireSignedReplication({ identity, request }: Call): void {
-  if (identity.isPresigned || identity.signatureVersion !== "AWS4-HMAC-SHA256") throw denied();
+  if (identity.authType !== "REST-HEADER" || identity.signatureVersion !== "AWS4-HMAC-SHA256") throw denied();
 
   const signed = /SignedHeaders=([^,\s]*)/.exec(request.headers.get("authorization") ?? "")?.[1]?.split(";") ?? [];
   for (const name of request.headers.keys()) {

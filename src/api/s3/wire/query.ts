@@ -28,3 +28,11 @@ export function parseQuery(rawQuery: string): [string, string][] {
       return [decodePercent(name.replaceAll("+", " ")), decodePercent(value.replaceAll("+", " "))];
     });
 }
+
+const STANDARD_HEADER =
+  /^(?:cache-control|content-(?:disposition|encoding|language|length|md5|type)|if-(?:(?:none-)?match|(?:un)?modified-since)|range)$/i;
+
+/** Whether a query key names one of HTTP's own headers, which SDKs copy into presigned URLs even if they are empty. */
+export function isStandardHeader(key: string): boolean {
+  return STANDARD_HEADER.test(key);
+}

@@ -53,11 +53,12 @@ test("the anonymous caller may do exactly what the policy allows", async () => {
   expect((await anonymous("GET", "/gone/k")).code).toBe("NoSuchBucket");
 });
 
-test("only callers who may list its prefix learn that a key is missing", async () => {
+test("only callers who may read it or list its prefix learn that a key is missing", async () => {
   await put(
-    allow("s3:GetObject", "/*"),
+    allow("s3:GetObject", "/readable/*"),
     allow("s3:ListBucket", "", { Condition: { StringLike: { "s3:prefix": "home/*" } } }),
   );
+  for (const method of ["GET", "HEAD"]) expect((await anonymous(method, "/bucket/readable/none")).status).toBe(404);
   expect((await anonymous("GET", "/bucket/home/none")).code).toBe("NoSuchKey");
   expect((await anonymous("GET", "/bucket/none")).code).toBe("AccessDenied");
   expect((await anonymous("GET", "/bucket", { query: "prefix=home%2F" })).status).toBe(200);

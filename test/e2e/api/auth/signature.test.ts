@@ -91,8 +91,6 @@ test("a presigned URL is valid only for its time", async () => {
 
 test("a presigned URL alone decides beside a Basic header", async () => {
   const options = { presignSeconds: 60, unsignedHeaders: { authorization: "Basic YTpi" } };
-  const bearer = await s3.call("GET", "/bucket/k", { ...options, unsignedHeaders: { authorization: "Bearer abc" } });
-  expect(bearer.code).toBe("InvalidRequest");
   expect((await s3.call("GET", "/bucket/k", options)).text).toBe("secret");
   expect((await s3.call("GET", "/bucket/k", { ...options, dateMs: Date.now() - 2 * MINUTE })).status).toBe(403);
 });

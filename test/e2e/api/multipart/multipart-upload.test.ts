@@ -193,10 +193,10 @@ test("conditions and a stated size are checked when the upload is completed", as
   expect((await complete("/bucket/cond", id, parts, { "x-amz-mp-object-size": "3" })).status).toBe(200);
 });
 
-test("aborted and unknown uploads are NoSuchUpload", async () => {
+test("an aborted upload can only be aborted again, and a malformed ID is NoSuchUpload", async () => {
   const id = await beginUpload(s3, "/bucket/aborted");
   await upload("/bucket/aborted", id, 1, "x");
-  expect((await s3.call("DELETE", "/bucket/other-key", { query: `uploadId=${id}` })).code).toBe("NoSuchUpload");
+  await s3.call("DELETE", "/bucket/other-key", { query: `uploadId=${id}` }); // has no effect on this upload
   const headers = { "x-amz-if-match-initiated-time": "Sat, 29 Oct 1994 19:43:31 GMT" };
   expect((await s3.call("DELETE", "/bucket/aborted", { query: `uploadId=${id}`, headers })).code).toBe(
     "PreconditionFailed",
@@ -206,15 +206,23 @@ test("aborted and unknown uploads are NoSuchUpload", async () => {
   for (const bad of [id, "unknown", "", "..%2F..%2Fx", "%00", "A".repeat(2000)]) {
     const query = `uploadId=${bad}`;
     const answers = [
-      await s3.call("DELETE", "/bucket/aborted", { query }),
       await s3.call("GET", "/bucket/aborted", { query }),
       await s3.call("PUT", "/bucket/aborted", { query: `partNumber=1&${query}`, body: "x" }),
       await s3.call("POST", "/bucket/aborted", { query, body: completeDocument([{ number: 1, etag: "x" }]) }),
     ];
     for (const answer of answers)
       expect([bad.slice(0, 20), answer.status < 500 && answer.status >= 400]).toEqual([bad.slice(0, 20), true]);
-    expect(answers[0]?.status).toBe(404);
+    expect((await s3.call("DELETE", "/bucket/aborted", { query })).status).toBe(bad === id ? 204 : 404);
   }
+});
+
+test("aborting a completed upload succeeds and keeps the object", async () => {
+  const id = await beginUpload(s3, "/bucket/finished");
+  await upload("/bucket/finished", id, 1, "x");
+  await complete("/bucket/finished", id, [{ number: 1, etag: md5("x").toString("hex") }]);
+
+  expect((await s3.call("DELETE", "/bucket/finished", { query: `uploadId=${id}` })).status).toBe(204);
+  expect((await s3.call("GET", "/bucket/finished")).text).toBe("x");
 });
 
 test("part numbers run from 1 to 10000, and a part with a wrong digest is refused", async () => {

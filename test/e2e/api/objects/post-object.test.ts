@@ -114,7 +114,7 @@ test("the form chooses status and redirect, and the default is 204", async () =>
     303,
     "http://example.test/page?a=1&bucket=bucket&key=a%20b%26c&etag=%229dd4e461268c8034f5c8564e155c67a6%22",
   ]);
-  for (const bad of ["javascript:alert(1)", "/local", "http://x/\u00fc"])
+  for (const bad of ["javascript:alert(1)", "local", "http://x/\r\nSet-Cookie: a"])
     expect((await ask("success_action_redirect", bad)).status).toBe(204);
 });
 

@@ -57,7 +57,7 @@ test.each([
 });
 
 test.each([
-  [["s3:GetObject"], ["403 instead of 404"]],
+  [["s3:GetObject"], []],
   [["s3:GetObject", "s3:List*"], []],
   [["s3:PutObject"], ["upload with tags"]],
   [["s3:PutObject*"], []],

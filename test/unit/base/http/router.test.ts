@@ -1,7 +1,9 @@
 /** Which APIs each front end reaches. */
 import { expect, test } from "bun:test";
 import { adminApiOf } from "#api/admin/serve.ts";
+import { globalCors } from "#api/s3/operations/cors.ts";
 import { type Api, type Route, routerOf } from "#app/node/ports/router.ts";
+import { KeptResponse } from "#base/http/derived-exchange.ts";
 import type { HttpExchange, HttpRequest } from "#base/http/server.ts";
 
 const APIS: Api[] = ["sts", "account", "admin", "sites", "health", "metrics", "links"];
@@ -15,10 +17,12 @@ async function reachedBy(frontEnd: HttpRequest["frontEnd"], { consoleAdmin = tru
       handle: async () => void reached.push(api),
     }),
   );
-  const handle = routerOf(routes, () => Promise.resolve(), { consoleAdmin, isWebsite: () => isWebsite });
+  const handle = routerOf(routes, () => Promise.resolve(), { consoleAdmin, isWebsite: () => isWebsite, cors: [] });
 
   const response = { send: () => Promise.resolve() };
-  for (const rawPath of APIS) await handle({ request: { rawPath, frontEnd }, response } as unknown as HttpExchange);
+  for (const rawPath of APIS) {
+    await handle({ request: { rawPath, frontEnd, headers: new Map() }, response } as unknown as HttpExchange);
+  }
   return reached;
 }
 
@@ -40,4 +44,22 @@ test.each<[string, string, Api]>([
   ["GET", "/minio/admin/v3/%", "admin"],
 ])("%s %s belongs to the %s API", (method, rawPath, api) => {
   expect<Api>(adminApiOf({ method, rawPath } as HttpRequest)).toBe(api);
+});
+
+test.each<[string, boolean, string | undefined]>([
+  ["*", false, "*"],
+  ["*", true, undefined],
+  ["https://app.test", true, "https://app.test"],
+])("with the origins %s and a client certificate (%p), STS allows %p", async (origins, hasCertificate, allowed) => {
+  const sts: Route = { matches: () => true, apiOf: () => "sts", handle: ({ response }) => response.send(200, [], "") };
+  const options = { consoleAdmin: true, isWebsite: () => false, cors: globalCors([origins]) };
+  const headers = new Map([["origin", "https://app.test"]]);
+  const request = { method: "POST", headers, clientCertificate: hasCertificate ? {} : null };
+  const response = new KeptResponse(0);
+
+  await routerOf([sts], () => Promise.resolve(), options)({ request, response } as unknown as HttpExchange);
+
+  const sent = new Map(response.headers);
+  expect(sent.get("Access-Control-Allow-Origin")).toBe(allowed);
+  if (allowed === "*") expect(sent.get("Access-Control-Expose-Headers")).toEndWith(", *");
 });
