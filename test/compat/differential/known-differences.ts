@@ -248,7 +248,7 @@ const OTHER_ERRORS: readonly KnownDifference[] = [
     sherd: "404",
     minio: "403, in some cases",
     why: AWS,
-    patterns: ["GetObject of a missing key [*]: status: 404 NoSuchKey | 403 AccessDenied"],
+    patterns: ["GetObject of a missing key [* may ListBucket]: status: 404 NoSuchKey | 403 AccessDenied"],
   },
   {
     when: "an upload whose checksum does not match",
@@ -460,7 +460,7 @@ const OTHER_FIELDS: readonly KnownDifference[] = [
     minio: "leaves them out or empty, or has them where AWS has none",
     why: AWS,
     patterns: [
-      '{DeleteObject,GetObjectAcl,{Get,Put,Delete}ObjectTagging,PutObject{LegalHold,Retention}}*: header x-amz-version-id: "*" | -',
+      '{DeleteObject,GetObject{Acl,Attributes},{Get,Put,Delete}ObjectTagging,PutObject{LegalHold,Retention}}*: header x-amz-version-id: "*" | -',
       '{CopyObject,{Get,Head}Object}*: {,object }header x-amz-version-id: "null" | -',
       '{Get,Head}Object*: error header x-amz-version-id: - | "null"',
       '{CopyObject,UploadPartCopy}*: header x-amz-copy-source-version-id: {"*" | -,- | "null"}',
