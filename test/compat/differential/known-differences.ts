@@ -398,6 +398,13 @@ const OTHER_FIELDS: readonly KnownDifference[] = [
     ],
   },
   {
+    when: "an administrative operation from a page of another origin",
+    sherd: "sends no CORS headers",
+    minio: "allows the origin",
+    why: "no web page should hold an administrator's keys",
+    patterns: ['PolicyInfo from a page: header access-control-allow-origin: - | "http://example.test"'],
+  },
+  {
     when: "a preflight request, and the methods that CORS allows",
     sherd: "200 with the usual headers of S3; lists all allowed methods, on every response",
     minio: "204; repeats the requested method",
