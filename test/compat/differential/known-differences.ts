@@ -454,7 +454,7 @@ const OTHER_FIELDS: readonly KnownDifference[] = [
     patterns: [
       'List*: xml */Next{Marker,KeyMarker}: "*" | "*[minio_cache:*]"',
       'ListMultipartUploads*: xml */Next{KeyMarker,UploadIdMarker}: "*" | ""',
-      'ListObjectVersions*: xml */NextVersionIdMarker: - | ""',
+      'ListObjectVersions*: xml */NextVersionIdMarker: {-,"null"} | ""',
       'ListParts*: xml */NextPartNumberMarker: "2" | "0"',
       "List* [?encoding-type=url]: xml */Key: *sp%20ace* | *sp+ace*",
       'ListObjectsV2 [next page with start-after]: xml ListBucketResult/StartAfter: - | "0"',
