@@ -1,6 +1,6 @@
 /**
- * What a web application is deployed with: an object store behind a TLS proxy, an OpenID provider, and a page on another
- * origin, which is open in Chromium. The store is sherd, or a real MinIO with SERVER=minio.
+ * What a web application is deployed with: an object store behind a TLS proxy, an OpenID provider, and a page on
+ * another origin, which is open in Chromium. The store is sherd, or a real MinIO with SERVER=minio.
  */
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import type { Browser, Page } from "playwright-core";

@@ -14,7 +14,7 @@ const HELPER_SCRIPTS = glob(
   "compat/{api-server,install,kubernetes-node,run,server,set-ups,suite}.sh",
   "compat/applications/*.{sh,py}",
   "compat/{chart,odd_settings,takeover-check}.py",
-  "compat/clients/suite.mjs",
+  "compat/clients/{checks.py,suite.mjs}",
   "compat/s3-tests/transport.py",
   "e2e/hard-disks/{client,platter,store}.py",
   "e2e/power-cuts/*.py",
