@@ -15,9 +15,11 @@ import {
   proxyNotes,
 } from "#domain/iam/policy/lost-rights.ts";
 import type { Kms } from "#domain/kms/kms.ts";
+import { openTargets } from "#domain/object/coding/sealed-targets.ts";
 import { ObjectError } from "#domain/object/context/errors.ts";
 import { isBucketName } from "#domain/object/context/names.ts";
-import { openObjectKey } from "#domain/object/context/object-key.ts";
+import { type Opening, openObjectKey } from "#domain/object/context/object-key.ts";
+import { storedTargetsIn } from "#features/replication/stored-targets.ts";
 import { ignoredBucketSettings } from "#features/settings/ignored-settings.ts";
 import { MEMBERSHIP_PATH } from "#features/sites/membership.ts";
 import { MINIO_SITE_KEY, MINIO_STATE_PATH, minioPeersIn } from "#features/sites/minio-state.ts";
@@ -62,7 +64,7 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
 
   obstacles.push(...(await tierObstacles(takeover)));
   notes.push(...settings.notes);
-  notes.push(...adviseSites(takeover));
+  notes.push(...siteWarnings(documentOf(takeover, MINIO_STATE_PATH)));
 
   const reports = sets.flatMap((drives) => documentOf({ ...takeover, sets: [drives] }, POOL_META_PATH) ?? []);
   notes.push(...advisePools(reports), ...adviseRebalance(documentOf(takeover, REBALANCE_PATH)));
@@ -88,15 +90,16 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
 
   const buckets = bucketsOf(takeover);
   notes.push(`${buckets.length} bucket${buckets.length === 1 ? "" : "s"}`);
-  for (const bucket of buckets) notes.push(...adviseBucket(takeover, bucket));
+  for (const bucket of buckets) notes.push(...(await adviseBucket(takeover, bucket)));
 
   const sample = sampleOf(takeover, buckets, takeover.onProgress ?? (() => undefined));
   await adviseObjects(takeover, sample, { notes, obstacles });
   return { notes, obstacles: [...obstacles, ...settings.refusals] };
 }
 
-function adviseSites(takeover: Takeover): string[] {
-  const peers = minioPeersIn(documentOf(takeover, MINIO_STATE_PATH)).map(({ name }) => name);
+/** Returns the warnings on MinIO's site replication. `state` is the document at MINIO_STATE_PATH. */
+export function siteWarnings(state: Uint8Array | null): string[] {
+  const peers = minioPeersIn(state).map(({ name }) => name);
   if (peers.length === 0) return [];
 
   return [
@@ -133,7 +136,7 @@ async function adviseObjects(
     }
   }
 
-  if (nested !== null) notes.push(`listings will also show objects below another object (such as ${nested})`);
+  if (nested !== null) notes.push(nestedWarning(nested));
   if (moved !== null) notes.push(`objects were moved to a tier (such as ${moved}): check it with sherd tier verify`);
   if (unreadable !== null) {
     obstacles.push(`some objects are in a form that this release cannot read, or are damaged (such as ${unreadable})`);
@@ -143,6 +146,11 @@ async function adviseObjects(
     const untried = releaseMs > TRIED_MS ? ": newer than any tested release, so compare an inventory" : "";
     notes.push(`written by MinIO, last by a release of ${date}${untried}`);
   }
+}
+
+/** Returns the warning on objects that MinIO does not list. `example` is "bucket/key". */
+export function nestedWarning(example: string): string {
+  return `listings will also show objects below another object (such as ${example})`;
 }
 
 /** The pools that the deployment had when MinIO ran last. Empty if that is not known. */
@@ -176,7 +184,7 @@ function bucketsOf({ files, sets }: Takeover): string[] {
   return [...new Set(found)].sort();
 }
 
-function adviseBucket(takeover: Takeover, bucket: string): string[] {
+async function adviseBucket(takeover: Takeover, bucket: string): Promise<string[]> {
   const names = takeover.sets.flat().flatMap((drive) => takeover.files.names(`${drive}/.minio.sys/buckets/${bucket}`));
   const document = documentOf(takeover, `buckets/${bucket}/.metadata.bin`);
   const metadata = document === null ? null : decodeBucketMetadata(document);
@@ -184,8 +192,19 @@ function adviseBucket(takeover: Takeover, bucket: string): string[] {
 
   const unused = ignoredBucketSettings(metadata, names);
   if (unused.length > 0) notes.push(`bucket ${bucket}: ${unused.join(", ")} stored but not applied by sherd`);
+  if (metadata === null) return notes;
 
-  const policy = Buffer.from(metadata?.documents.policy ?? []).toString();
+  return [
+    ...notes,
+    ...(await bucketWarnings(takeover, bucket, metadata)),
+    ...adviseGoingBack(takeover, bucket, metadata),
+  ];
+}
+
+/** Describes how a bucket's policy and replication behave differently than on MinIO. */
+export async function bucketWarnings(keys: Opening, bucket: string, metadata: BucketMetadataFile): Promise<string[]> {
+  const notes: string[] = [];
+  const policy = Buffer.from(metadata.documents.policy).toString();
   notes.push(...proxyNotes(`bucket ${bucket}: its policy`, bucketPolicyIn(policy)));
   notes.push(...bucketPolicyGivesLess(policy).map((text) => `bucket ${bucket}: its policy ${text}`));
 
@@ -195,7 +214,28 @@ function adviseBucket(takeover: Takeover, bucket: string): string[] {
         "evaluated as on AWS. Check it before the start",
     );
   }
-  return metadata === null ? notes : [...notes, ...adviseGoingBack(takeover, bucket, metadata)];
+
+  if (await hasSynchronousTarget(keys, bucket, metadata)) {
+    notes.push(
+      `bucket ${bucket}: its replication with --sync continues asynchronously, so a write is acknowledged before the ` +
+        "target has it",
+    );
+  }
+  return notes;
+}
+
+async function hasSynchronousTarget(
+  keys: Opening,
+  bucket: string,
+  { documents }: BucketMetadataFile,
+): Promise<boolean> {
+  try {
+    const targets = storedTargetsIn(await openTargets(keys, bucket, documents));
+    return targets.some((target) => target["replicationSync"] === true);
+  } catch (error) {
+    if (error instanceof ObjectError) return false; // a missing master key is reported elsewhere
+    throw error;
+  }
 }
 
 /** Names the access settings of a bucket that MinIO would not apply. */

@@ -20,7 +20,7 @@ export interface IdentityFiles {
   /** Names in a directory below `.minio.sys`, of all drives. */
   readonly names: (folder: string) => readonly string[];
   /** A document below `.minio.sys`. Null if it is absent or too few drives have it. */
-  readonly document: (path: string) => Uint8Array | null;
+  readonly document: (path: string) => Uint8Array | null | Promise<Uint8Array | null>;
   readonly seal: ConfigSeal;
   readonly rootUser: string;
   /** Whether sherd has served these drives, so that they may have policies that MinIO does not understand. */
@@ -47,7 +47,7 @@ export async function adviseIdentities(
   for (const [kind, names] of Object.entries({ users: users.slice(0, OPENED_MAX), "service-accounts": keys })) {
     for (const name of names) {
       const path = `${FOLDER}/${kind}/${name}/identity.json`;
-      const stored = by.document(path);
+      const stored = await by.document(path);
       if (stored === null) continue;
 
       try {
@@ -92,7 +92,7 @@ async function notesOnBuiltinPolicies(by: IdentityFiles, storedNames: readonly s
   const notes: string[] = [];
   const attached = new Set<string>();
   for (const path of paths) {
-    const stored = by.document(path);
+    const stored = await by.document(path);
     if (stored === null) continue;
 
     try {
@@ -111,7 +111,7 @@ async function notesOnBuiltinPolicies(by: IdentityFiles, storedNames: readonly s
 
 async function notesOnPolicy(by: IdentityFiles, name: string): Promise<string[]> {
   const path = `${FOLDER}/policies/${name}/policy.json`;
-  const stored = by.document(path);
+  const stored = await by.document(path);
   if (stored === null) return [];
 
   try {

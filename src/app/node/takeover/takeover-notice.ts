@@ -1,6 +1,6 @@
 /**
  * Logs at startup which stored settings have no effect, for operators who did not run `sherd plan`. It runs
- * concurrently with the first requests and reads one bucket at a time.
+ * concurrently with the first requests and reads one bucket at a time. On MinIO's drives, takeover-warnings.ts follows.
  */
 
 import { withStoredSettings } from "#app/config/stored-options.ts";
@@ -8,14 +8,17 @@ import { messageOf } from "#base/core/message-of.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import type { TakeoverReport } from "#base/responses/settings.ts";
 import { decodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
+import { FORMAT_PATH } from "#domain/iam/iam-state.ts";
 import type { ConfigStore } from "#features/settings/config-store.ts";
 import { ignoredBucketSettings, mayHaveOldFiles } from "#features/settings/ignored-settings.ts";
 import { MINIO_STATE_PATH, minioPeersIn } from "#features/sites/minio-state.ts";
+import { isWrittenByMinio } from "#store/erasure/read/locate.ts";
 import { clusterHealth } from "#store/erasure/set/health.ts";
 import type { Store } from "#store/erasure/store.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import type { BuiltNode } from "../assembly/build-node.ts";
 import { isFirstProcess } from "../runtime/runtime.ts";
+import { logTakeoverWarnings } from "./takeover-warnings.ts";
 
 /** `sherd plan` names all buckets. */
 const BUCKET_LINES_MAX = 100;
@@ -40,6 +43,7 @@ export function startTakeoverNotice(
   const done = awaitWriteQuorum(node, stopping.signal)
     .then(onQuorum)
     .then(() => fillReport(node, config, report, stopping.signal))
+    .then(() => warnOnce(node, report, stopping.signal))
     .catch((error: unknown) => {
       if (!stopping.signal.aborted) node.log.warn("stored settings not checked", { message: messageOf(error) });
     })
@@ -52,6 +56,11 @@ export function startTakeoverNotice(
     return done;
   });
   return report;
+}
+
+async function warnOnce(node: BuiltNode, { isFromMinio }: TakeoverReport, stop: AbortSignal): Promise<void> {
+  if (!isFromMinio || stop.aborted || !isFirstProcess(node.facilities.runtime)) return;
+  await withQuorum(node, stop, () => logTakeoverWarnings(node, stop));
 }
 
 function isWritable({ pools }: BuiltNode): boolean {
@@ -81,6 +90,10 @@ async function fillReport(
   stop: AbortSignal,
 ): Promise<void> {
   await logIgnoredSettings(node, config, report, stop);
+
+  // MinIO writes this document at its first start, and its scanner's only after a while.
+  const format = await withQuorum(node, stop, () => node.pools.locate({ bucket: SYSTEM_BUCKET, path: FORMAT_PATH }));
+  report.isFromMinio = isWrittenByMinio(format);
 
   for (const path of MINIO_TRACES) {
     if (stop.aborted || report.isFromMinio) return;

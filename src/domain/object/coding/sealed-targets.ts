@@ -7,7 +7,7 @@
 import { openStream, sealStream } from "#base/codec/dare.ts";
 import type { BucketDocument } from "#domain/bucket/metadata-format.ts";
 import { ObjectError } from "../context/errors.ts";
-import { type KeyBinding, masterKeyIn, newObjectKey, openObjectKey } from "../context/object-key.ts";
+import { type KeyBinding, masterKeyIn, newObjectKey, type Opening, openObjectKey } from "../context/object-key.ts";
 import type { Transforms } from "../context/transforms.ts";
 
 const NONCE_BYTES = 12;
@@ -24,7 +24,7 @@ function placeOf(bucket: string): KeyBinding {
  * unavailable.
  */
 export async function openTargets(
-  transforms: Transforms,
+  transforms: Opening,
   bucket: string,
   { targets, targetsMeta }: Readonly<Record<BucketDocument, Uint8Array>>,
 ): Promise<Uint8Array> {

@@ -29,7 +29,7 @@ const NONCE_BYTES = 12;
 const CONTEXT_BYTES_MAX = 16 * 1024;
 
 /** The dependencies for opening a key. */
-type Opening = Pick<Transforms, "kms" | "codec">;
+export type Opening = Pick<Transforms, "kms" | "codec">;
 type MetaSys = ReadonlyMap<string, Uint8Array>;
 
 export interface KeyBinding {

@@ -18,6 +18,7 @@ import { VERSION_TYPE } from "#store/storage/xl-meta/version-type.ts";
 import { decodedVersion } from "#store/storage/xl-meta/xl-meta-container.ts";
 import { compareHeaders, sameId, type XlHeader } from "#store/storage/xl-meta/xl-meta-header.ts";
 import type { AnyVersion } from "#store/storage/xl-meta/xl-meta-version.ts";
+import { WRITER_RELEASE } from "#store/storage/xl-meta/xl-meta-version.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { type PoolReading, readKey } from "../protocol/read-version.ts";
 import { type KeyReading, UndecidedVersion, UnstableKey } from "../protocol/reconcile-key.ts";
@@ -318,6 +319,14 @@ export function storedIn(located: LocatedKey, { reading, merged, isLatest }: Fou
 /** Decodes a merged version from the xl.meta of one of its holders. Throws FormatError if the version is malformed. */
 export function storedVersion(reading: KeyReading, merged: MergedVersion, place: VersionRank): StoredVersion {
   return asStored(merged.header, decodedOn(reading, merged, merged.holders[0] as number), place);
+}
+
+/** Whether another server than sherd has written the key's latest version. False if the key has none. */
+export function isWrittenByMinio({ versions: [latest] }: LocatedKey): boolean {
+  if (latest === undefined) return false;
+
+  const body = decodedOn(latest.reading, latest.merged, latest.merged.holders[0] as number);
+  return body.writerRelease !== undefined && body.writerRelease !== WRITER_RELEASE;
 }
 
 /** Makes a StoredVersion of a decoded header and body. */

@@ -1,6 +1,9 @@
 /** `sherd plan` names each policy that gives less than on MinIO, with the resource that it lacks. */
 import { expect, test } from "bun:test";
+import { bucketWarnings } from "#app/node/takeover/takeover-advice.ts";
 import { adviseIdentities } from "#app/node/takeover/takeover-identities.ts";
+import { loadCodec } from "#base/codec/native.ts";
+import { newBucketMetadata, withDocument } from "#domain/bucket/metadata-format.ts";
 import type { ConfigSeal } from "#domain/iam/config-seal.ts";
 import { bucketPolicyGivesLess } from "#domain/iam/policy/lost-rights.ts";
 
@@ -93,4 +96,13 @@ test("a policy that depends on the client's address is named with the setting th
 
   const notes = await notesOn({ "config/iam/policies/office/policy.json": { Version: 1, Policy } }, false);
   expect(notes).toEqual([expect.stringMatching(/^policy office .*--trusted-proxies/)]);
+});
+
+test.each([true, false])("a replication target with replicationSync %p is named only if it is set", async (isSync) => {
+  const targets = [{ arn: "arn", credentials: { accessKey: "key", secretKey: "hidden" }, replicationSync: isSync }];
+  const metadata = withDocument(newBucketMetadata("app", 1n), "targets", Buffer.from(JSON.stringify({ targets })), 1n);
+
+  const warnings = await bucketWarnings({ codec: loadCodec(), kms: null }, "app", metadata);
+  expect(warnings).toEqual(isSync ? [expect.stringMatching(/^bucket app: .* continues asynchronously/)] : []);
+  expect(warnings.join()).not.toContain("hidden");
 });
