@@ -32,6 +32,7 @@ test("what expires in a bucket with the default settings leaves neither versions
   const left = async (bucket: string, file: Parameters<typeof leftAfter>[2]) =>
     leftAfter(45, rulesOf(await setting(bucket, "lifecycle")), file);
 
+  expect(await page.getByLabel("Remove old versions after days").inputValue()).toBe("30");
   await fill(page, { "Bucket name": "drafts", "Remove old versions after days": "soon" });
   await refuses(page, "create-bucket", "Enter a whole number from 1.");
   await fill(page, { "Remove old versions after days": "14" });

@@ -9,10 +9,15 @@ import { ConditionFields, draftOf, draftXml, isValidDraft, NO_FILTER, PrefixFiel
 import { Preview, RuleSentence } from "./lifecycle-preview.tsx";
 import { useBucketState } from "./lifecycle-state.ts";
 import { type BucketState, expires, leavesMarkers, suggestsRemoval } from "./lifecycle-words.ts";
-import { countProblem, parseRule, removeOldXml, ruleXml, withMarkerRemoval } from "./lifecycle-xml.ts";
+import {
+  countProblem,
+  OLD_VERSION_DAYS,
+  parseRule,
+  removeOldXml,
+  ruleXml,
+  withMarkerRemoval,
+} from "./lifecycle-xml.ts";
 import { changed, replaceChildren, setText } from "./rule-xml.ts";
-
-const OLD_VERSION_DAYS = "30";
 
 const DELETE = "Delete files";
 const ABORT = "Abort unfinished uploads";

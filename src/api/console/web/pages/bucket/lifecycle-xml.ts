@@ -73,6 +73,9 @@ export function removeOldXml(days: string): string {
   return element("NoncurrentVersionExpiration", [element("NoncurrentDays", days)]);
 }
 
+/** The default limit. Without one, deletes in a versioned bucket never free space. */
+export const OLD_VERSION_DAYS = "30";
+
 /** Returns a rule that removes the old versions of the whole bucket, and the delete markers that are then left. */
 export function versionLimitXml(days: string): string {
   return ruleXml(element("Filter", [element("Prefix", "")]), removeOldXml(days), REMOVE_MARKERS);

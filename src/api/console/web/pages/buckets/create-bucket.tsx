@@ -10,7 +10,7 @@ import { href, navigate } from "../../ui/route.ts";
 import { bytesOf, type Size, SizeField, sizeOf } from "../../ui/size-field.tsx";
 import { notify } from "../../ui/toasts.tsx";
 import { changeRule, enableVersioning } from "../bucket/documents.ts";
-import { countProblem, versionLimitXml } from "../bucket/lifecycle-xml.ts";
+import { countProblem, OLD_VERSION_DAYS, versionLimitXml } from "../bucket/lifecycle-xml.ts";
 import { refusedAt } from "../bucket/refusals.ts";
 
 function nameProblem(name: string): string | null {
@@ -29,7 +29,7 @@ export function CreateBucketForm({ onCancel }: { onCancel?: () => void }) {
   const [name, setName] = useState("");
   const [hasVersions, setVersions] = useState(true);
   const [hasLock, setLock] = useState(false);
-  const [oldDays, setOldDays] = useState("");
+  const [oldDays, setOldDays] = useState(OLD_VERSION_DAYS);
   const [quota, setQuota] = useState(sizeOf(null, "GiB"));
 
   const mayVersion = rights.may("s3:PutBucketVersioning", name || "*");
