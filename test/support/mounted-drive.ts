@@ -46,9 +46,11 @@ export class MountedDrive implements Disposable {
   constructor(
     readonly folder: string,
     sizeBytes: number,
+    inodes?: number,
   ) {
     mkdirSync(folder);
-    must("mount", "-t", "tmpfs", "-o", `size=${sizeBytes}`, "tmpfs", folder);
+    const limits = inodes === undefined ? `size=${sizeBytes}` : `size=${sizeBytes},nr_inodes=${inodes}`;
+    must("mount", "-t", "tmpfs", "-o", limits, "tmpfs", folder);
   }
 
   private get filler(): string {

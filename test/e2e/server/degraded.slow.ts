@@ -122,6 +122,19 @@ if (IS_LONG)
     });
   });
 
+test.skipIf(refusal !== null)("a drive without inodes is reported as such (needs mounts)", async () => {
+  using _ = new MountedDrive(join(root, "few-inodes"), 900 * 1024 * 1024, 200);
+  await using server = await ServerProcess.start({ cwd: root, endpoints: ["./few-inodes/drive"], flags: FLAGS });
+  await server.client.put("/bucket");
+
+  let count = 0;
+  const upload = () => server.client.put(`/bucket/${count++}`, Buffer.alloc(150_000));
+  await waitFor("the drive to fill up", async () => (await upload()).status === 507);
+
+  const warnings = JSON.stringify(await server.stopForWarnings());
+  expect(warnings).toContain("It has run out of inodes: see df -i");
+});
+
 test("drives whose folders vanish under load", async () => {
   const cwd = join(root, "vanished");
   mkdirSync(cwd);

@@ -32,6 +32,7 @@ import { recordNames } from "#store/heal/lost-records.ts";
 import type { PoolMoves } from "#store/move/pool-moves.ts";
 import type { Resizer } from "#store/move/resizer.ts";
 import { runningMoves } from "#store/move/status-rows.ts";
+import { lacksInodes } from "#store/storage/drive/drive-space.ts";
 import type { NodesSeen } from "../nodes-seen.ts";
 import type { NodeSample, NodeSamples } from "./node-samples.ts";
 import { ObjectBytes } from "./object-bytes.ts";
@@ -219,9 +220,10 @@ function troubledDrives(
     if (state === null) return [];
 
     const progress = healing === undefined || state === "damaged-log" ? null : progressOf(healing);
-    return [
-      { endpoint, ...place, pool: set.poolIndex, set: set.setIndex, position, state, reason, advice, disk, progress },
-    ];
+    const space = known.spaces[position] ?? null;
+    const cause = state === "full" && space !== null && lacksInodes(space) ? { lacksInodes: true } : {};
+    const slot = { pool: set.poolIndex, set: set.setIndex, position };
+    return [{ endpoint, ...place, ...slot, state, reason, advice, ...cause, disk, progress }];
   });
 }
 

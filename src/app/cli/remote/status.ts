@@ -11,7 +11,7 @@ import { durationText } from "#base/observe/progress.ts";
 import { levelLine } from "#base/observe/status/level-facts.ts";
 import { resizeLines } from "#base/observe/status/resize-facts.ts";
 import { STATUS_SUMMARY, type StatusSummary, type StoreState } from "#base/observe/status/status-summary.ts";
-import { setName } from "#base/observe/status/status-verdict.ts";
+import { isShortOfInodes, setName } from "#base/observe/status/status-verdict.ts";
 import { RemoteError } from "#base/remote/errors.ts";
 import type { Print } from "./operands.ts";
 import { timeText } from "./time-text.ts";
@@ -151,15 +151,16 @@ function diskToleranceLines(sets: StatusSummary["sets"]): string[] {
   ];
 }
 
-function spaceLines({ usedBytes, usableBytes, space }: StatusSummary): string[] {
+function spaceLines(summary: StatusSummary): string[] {
+  const { usedBytes, usableBytes, space } = summary;
   const room = `room for ${bytesText(usableBytes - usedBytes)}`;
   if (space === undefined) return [`${room} of ${bytesText(usableBytes)}`];
 
   const { objectBytes, parityBytes, otherBytes, freeBytes } = space;
-  const rest = `parity ${bytesText(parityBytes)}, other files ${bytesText(otherBytes)}, free ${bytesText(freeBytes)}`;
+  const rest = isShortOfInodes(summary) ? "" : `, other files ${bytesText(otherBytes)}, free ${bytesText(freeBytes)}`;
   return [
     `${bytesText(objectBytes)} stored, ${room} more`,
-    `on the drives: objects ${bytesText(objectBytes)}, ${rest}`,
+    `on the drives: objects ${bytesText(objectBytes)}, parity ${bytesText(parityBytes)}${rest}`,
   ];
 }
 

@@ -86,6 +86,8 @@ const DRIVE = z.object({
   reason: text,
   /** What to do about that, or "" if the reason says it. */
   advice: text.optional(),
+  /** It is full because its file system has run out of inodes. Its free bytes then count as used. */
+  lacksInodes: z.boolean().optional(),
   disk: DISK.optional(),
   /** Keys, while it is rebuilding or catching up. */
   progress: z

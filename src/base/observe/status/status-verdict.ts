@@ -239,6 +239,10 @@ function driveProblems(drive: DriveRow, { nodes, sets }: StatusFacts): Problem[]
         : "Keep the drive until its set is healthy.";
     return [{ text: `${name} returns I/O errors.`, action: `Check dmesg and smartctl. ${ifSafe}` }];
   }
+  if (drive.lacksInodes === true) {
+    const action = "Check df -i. Delete versions (mc rm --versions), or add drives. XFS allocates inodes as needed.";
+    return [{ text: `${name} is full: its file system has run out of inodes.`, action }];
+  }
   if (state === "full") {
     return [{ text: `${name} is full.`, action: "Delete versions (mc rm --versions), or add drives." }];
   }
@@ -266,8 +270,14 @@ function lostProblems({ lostVersions }: StatusFacts): Problem[] {
   return [{ text, action: "sherd lost lists the versions. Restore them from a backup or a replica, or delete them." }];
 }
 
-function spaceProblems({ usedBytes, usableBytes }: StatusFacts): Problem[] {
-  if (usedBytes <= USED_SHARE_MAX * usableBytes) return [];
+/** Whether a drive has run out of inodes. Its free bytes then count as other files, so neither should be shown. */
+export function isShortOfInodes({ drives }: Pick<StatusFacts, "drives">): boolean {
+  return drives.some(({ lacksInodes }) => lacksInodes === true);
+}
+
+function spaceProblems(facts: StatusFacts): Problem[] {
+  const { usedBytes, usableBytes } = facts;
+  if (isShortOfInodes(facts) || usedBytes <= USED_SHARE_MAX * usableBytes) return [];
   const text = `Only ${bytesText(usableBytes - usedBytes)} of ${bytesText(usableBytes)} are free.`;
   return [{ text, action: "Delete versions, add lifecycle rules, or add drives." }];
 }

@@ -7,7 +7,7 @@ import { bad, good } from "#base/core/fan-out.ts";
 import { processLocks } from "#base/core/process-locks.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { DriveError, type DriveOutcome, type ObjectPath } from "../drive/drive.ts";
-import type { DriveSpace } from "../drive/drive-space.ts";
+import { type DriveSpace, FREE_INODES_MIN } from "../drive/drive-space.ts";
 import { driveOf } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { LedgerDrive, SpaceAmount, SpaceLedger } from "../files/space-ledger.ts";
@@ -33,7 +33,6 @@ const LOW_INODES = 50_000;
 /** Leased bytes count twice once they are written. This limit keeps a drive that is not low from seeming full. */
 const LEASED_BYTES_MAX = LOW_BYTES / 2;
 const MEASURE_MS = 1_000;
-const FREE_INODES_MIN = 64;
 /** A full drive accepts data again when it has room for this much. */
 const RESUME_BYTES = MIB;
 /** The backlog of the log may take these shares of the ballast, and of the space above LOW_BYTES. */
@@ -82,7 +81,8 @@ export class SpaceReserve implements LedgerDrive {
   private readonly ledger: SpaceLedger;
   private readonly ballast: Ballast;
   private readonly oversized: OversizedKeys;
-  private readonly noSpace: DriveError;
+  private readonly noBytes: DriveError;
+  private readonly noInodes: DriveError;
   /** Held to measure and to change the ballast. A piece must not count both as held and as free. */
   private readonly ballastLock = processLocks();
   private readonly largeQueue = processLocks();
@@ -90,7 +90,8 @@ export class SpaceReserve implements LedgerDrive {
   constructor(private readonly deps: SpaceReserveDeps) {
     const { endpoint } = deps.files;
     const explanation = `${endpoint}: the drive is full, and rejects new data until there is space. Deletes and reads continue`;
-    this.noSpace = new DriveError("NoSpace", explanation, { endpoint });
+    this.noBytes = new DriveError("NoSpace", explanation, { endpoint });
+    this.noInodes = new DriveError("NoSpace", `${explanation}. It has run out of inodes: see df -i`, { endpoint });
     this.ledger = deps.ledger;
     this.ballast = new Ballast(deps.files);
     this.oversized = new OversizedKeys(deps.files);
@@ -139,6 +140,10 @@ export class SpaceReserve implements LedgerDrive {
 
   get folder(): string {
     return driveOf(this.deps.files.root);
+  }
+
+  private get noSpace(): DriveError {
+    return this.ledger.freeInodes < FREE_INODES_MIN ? this.noInodes : this.noBytes;
   }
 
   private get hasRoomToSetUp(): boolean {

@@ -191,3 +191,11 @@ test("nodes that run different builds are listed by build, and one without a com
   );
   expect(text).toContain("Node b:9000 is refused: no common wire version.");
 });
+
+test("a drive without inodes is reported as such, and its free bytes are not shown as other files", () => {
+  const drives = [{ ...DRIVE, set: 0, state: "full", lacksInodes: true } as const];
+  const text = statusText(summaryOf({ drives, space: { ...SPACE, freeBytes: 0 }, usedBytes: 2 ** 32 }));
+
+  expect(text).toMatch(/run out of inodes.*df -i/s);
+  expect(text).not.toMatch(/other files|are free/);
+});

@@ -1,5 +1,6 @@
 /** What takes the space and, with a week of history, when it will reach 90 %. */
 import type { StatusSummary } from "#base/observe/status/status-summary.ts";
+import { isShortOfInodes } from "#base/observe/status/status-verdict.ts";
 import { ApiError } from "../../api/errors.ts";
 import { useHistory } from "../../api/status.ts";
 import { type Growth, growthOf } from "../../charts/forecast.ts";
@@ -23,7 +24,8 @@ const PARTS = [
   ["freeBytes", "Free", "free"],
 ] as const;
 
-export function Capacity({ summary: { usedBytes, usableBytes, space } }: { summary: StatusSummary }) {
+export function Capacity({ summary }: { summary: StatusSummary }) {
+  const { usedBytes, usableBytes, space } = summary;
   const { data, error, refetch } = useHistory(PAST_DAYS * 86_400);
   const points = (data?.series.usedBytes ?? []).flatMap((bytes, i): XY[] =>
     bytes === null || data === undefined ? [] : [[data.fromMs + i * data.stepMs, bytes]],
@@ -43,7 +45,7 @@ export function Capacity({ summary: { usedBytes, usableBytes, space } }: { summa
           <p className="big">
             {formatBytes(space.objectBytes)} <small>stored, room for {room} more</small>
           </p>
-          <SpaceBar space={space} />
+          {!isShortOfInodes(summary) && <SpaceBar space={space} />}
         </>
       )}
       {growth && (
