@@ -182,11 +182,11 @@ function policyClaims(document: JsonObject | null): JsonObject {
 }
 
 function requireWords({ name = "", description = "", isImported = false }: ServiceAccountChange): void {
-  const isWellFormed = isImported || name === "" || /^[A-Za-z][A-Za-z0-9_ -]*$/.test(name);
+  const isWellFormed = isImported || name === "" || /^\p{L}\P{Cc}*$/u.test(name);
   if (name.length > NAME_MAX || !isWellFormed) {
     throw new IamError(
       "InvalidArgument",
-      `A name has up to ${NAME_MAX} ASCII letters, digits, blanks, "_" and "-", and begins with a letter.`,
+      `A name has up to ${NAME_MAX} characters, begins with a letter, and contains no control characters.`,
     );
   }
   if (description.length > DESCRIPTION_MAX) {

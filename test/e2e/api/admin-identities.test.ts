@@ -100,6 +100,15 @@ test("an explicit Deny wins over every Allow", async () => {
   expect((await dora.s3("PUT", "/bucket/other", { body: "x" })).status).toBe(200);
 });
 
+test("the name of an access key begins with a letter, and has no control characters", async () => {
+  const statusOf = async (name: string) => (await root.call("PUT", "add-service-account", { sealed: { name } })).status;
+
+  for (const name of ["backup.example.org", "ci/deploy", "a@b", "my key (prod)", "Sicherung ä", "Übersicht"]) {
+    expect([name, await statusOf(name)]).toEqual([name, 200]);
+  }
+  for (const name of ["1st", "a\nb", "a\u001b[2J", "a".repeat(33)]) expect(await statusOf(name)).toBe(400);
+});
+
 test("a service account has the rights of its parent, or fewer", async () => {
   const erin = await user("erin", "readwrite");
   const create = (sealed: object): ReturnType<AdminClient["call"]> =>
