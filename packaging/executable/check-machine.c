@@ -1,5 +1,6 @@
 /* check-machine.c — explains why Bun cannot run on this machine. Bun itself would crash before any JavaScript runs. */
 #include "start.h"
+#include <linux/errno.h>
 #include <linux/fcntl.h>
 #ifdef __x86_64__
 #include <cpuid.h>
@@ -42,7 +43,23 @@ static void check_proc(void) {
     }
 }
 
+/* The codec is loaded from a memory file. Bun could also load it from the executable, but SQLite cannot. */
+static void check_memory_files(void) {
+    const long descriptor = system_call(SYS_memfd_create, (long)"sherd-check", 0, 0, 0, 0, 0);
+    if (descriptor >= 0) system_call(SYS_close, descriptor, 0, 0, 0, 0, 0);
+
+    refuse_without_memory_files(descriptor);
+}
+
+void refuse_without_memory_files(long result) {
+    if (result == -ENOSYS) refuse("the kernel must support memfd_create, which came with Linux 3.17");
+    if (result == -EPERM || result == -EACCES) {
+        refuse("the security policy (seccomp, SELinux or AppArmor) must allow executable memory files (memfd_create)");
+    }
+}
+
 void check_machine(void) {
     check_processor();
     check_proc();
+    check_memory_files();
 }

@@ -13,7 +13,6 @@
    Worker processes, restarts and the name `mc` rely on that. Sources: elf(5), ld.so(8) and getauxval(3). */
 #include "start.h"
 #include <elf.h>
-#include <linux/errno.h>
 #include <linux/mman.h>
 #include <stddef.h>
 
@@ -48,15 +47,8 @@ static Elf64_Dyn dynamic_section[FILE_COUNT + DYNAMIC_BYTES / sizeof(Elf64_Dyn)]
 static long checked(long result) {
     if (result >= 0) return result;
 
-    switch (-result) {
-    case ENOSYS:
-        refuse("the kernel must support memfd_create, which came with Linux 3.17");
-    case EPERM:
-    case EACCES:
-        refuse("the security policy (seccomp, SELinux or AppArmor) must allow executable memory files (memfd_create)");
-    default:
-        refuse("cannot load the embedded C library; raise the limits on memory, open files and file size");
-    }
+    refuse_without_memory_files(result);
+    refuse("cannot load the embedded C library; raise the limits on memory, open files and file size");
 }
 
 static char **environment_of(struct initial_stack *stack) {

@@ -10,6 +10,9 @@ long system_call(long number, long a, long b, long c, long d, long e, long f);
 /* Prints "sherd: SENTENCE" on standard error, and exits with code 1. */
 _Noreturn void refuse(const char *sentence);
 
+/* Explains and exits if `result`, of a system call, shows that memory files are unsupported or forbidden. */
+void refuse_without_memory_files(long result);
+
 /* Returns only if this machine can run Bun. */
 void check_machine(void);
 

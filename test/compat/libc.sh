@@ -199,11 +199,11 @@ for name in empty dynamic; do
 done
 
 set -- strace --follow-forks --output /dev/null
-refused "an old kernel is explained" "Linux 3.17" "$@" --inject memfd_create:error=ENOSYS "$static" --version
-refused "a seccomp filter is explained" "security policy" "$@" --inject memfd_create:error=EPERM "$static" --version
+for file in "$static" "$static-dynamic"; do
+  refused "$file explains an old kernel" "Linux 3.17" "$@" --inject memfd_create:error=ENOSYS "$file" --version
+  refused "... and a seccomp filter" "security policy" "$@" --inject memfd_create:error=EPERM "$file" --version
+done
 refused "a forbidden mapping is explained" "security policy" "$@" --inject mmap:error=EACCES:when=3 "$static" --version
-refused "... also by the dynamic executable, if it has no /tmp to fall back on" "security policy" \
-  "$@" --inject memfd_create:error=EPERM chroot "$jail" /sherd server /data/refused
 
 echo 'flags : fpu sse sse2 pni cx16' > "$WORK/cpuinfo"
 mount --bind "$WORK/cpuinfo" /proc/cpuinfo
