@@ -29,7 +29,7 @@ import type { StsProviders } from "./sts.ts";
 
 const PROVIDER_LIMITS = { timeoutMs: 10_000, bytesMax: 1024 * 1024 };
 
-/** The part of `feature/node.ts` that identities need. This layer lies below it. */
+/** The part of `features/node.ts` that identities need. This layer lies below it. */
 interface IamNode {
   readonly clock: Clock;
   readonly rng: Rng;

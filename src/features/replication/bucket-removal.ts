@@ -20,7 +20,7 @@ const REMOVALS_AT_ONCE = 16;
 interface RemovalDeps {
   readonly objects: ObjectContext;
   readonly pools: Pick<Pools, "activeSets">;
-  readonly ruleCache: Pick<RuleCache, "rules">;
+  readonly ruleCache: Pick<RuleCache, "rules" | "siteOf">;
 }
 
 /** Removes the tombstones of an otherwise empty bucket. Throws BucketNotEmpty while a target still needs a purge. */
@@ -49,10 +49,15 @@ export async function removeTombstonesOf(bucket: Bucket, deps: RemovalDeps): Pro
 /** Waits while the backlog of an empty bucket shrinks. Throws BucketNotEmpty if a target still needs a purge then. */
 export async function requirePurgesSent(bucket: Bucket, deps: RemovalDeps): Promise<void> {
   const arns = new Set(deps.ruleCache.rules(bucket).map(({ arn }) => arn));
-  const unsent = await awaitPurges(`${bucket.name}/`, arns, deps);
+  const { unsent, waiting } = await awaitPurges(`${bucket.name}/`, arns, deps);
   if (unsent === 0) return;
 
-  const message = `The bucket has ${counted(unsent, "deletion")} still to replicate. Wait, or remove its replication rules.`;
+  const [site] = waiting.flatMap((arn) => deps.ruleCache.siteOf(bucket.name, arn) ?? []);
+  const advice =
+    site === undefined
+      ? "Wait, or remove its replication rules."
+      : `The site "${site}" is offline or behind. Wait for it, or remove it from the group.`;
+  const message = `The bucket has ${counted(unsent, "deletion")} still to replicate. ${advice}`;
   throw new ObjectError("BucketNotEmpty", message, { bucket: bucket.name });
 }
 
@@ -73,12 +78,12 @@ export async function owesPurges(bucket: string, arn: string, deps: Omit<Removal
   return false;
 }
 
-/** Returns how many purges these targets still wait for. */
+/** Returns how many purges these targets still wait for, and the ARNs of those that wait. */
 async function awaitPurges(
   prefix: string,
   arns: ReadonlySet<string>,
   { objects, pools }: RemovalDeps,
-): Promise<number> {
+): Promise<{ readonly unsent: number; readonly waiting: readonly string[] }> {
   let unsent = Number.POSITIVE_INFINITY;
   let stalledChecks = 0;
 
@@ -89,7 +94,10 @@ async function awaitPurges(
 
     stalledChecks = now < unsent ? 0 : stalledChecks + 1;
     unsent = now;
-    if (unsent === 0 || stalledChecks === DRAIN.stalledChecksMax || checks === DRAIN.checksMax) return unsent;
+    if (unsent === 0 || stalledChecks === DRAIN.stalledChecksMax || checks === DRAIN.checksMax) {
+      const waiting = ofTargets.filter(({ versions }) => versions > 0).map(({ name }) => parseQueueName(name).arn);
+      return { unsent, waiting };
+    }
 
     await objects.clock.sleep(DRAIN.checkMs);
   }

@@ -29,6 +29,8 @@ export interface RuleSource {
   targetsOf(bucket: Bucket): Promise<readonly RemoteTarget[]>;
   /** Returns the time, in ms since 1970, up to which the source's targets have sent all they queued for the bucket. */
   receivedUntilMs?(bucket: string): number;
+  /** Returns the name of the site that a target of the bucket stands for, if any. */
+  siteOf?(bucket: string, arn: string): string | undefined;
 }
 
 const CACHED_DOCUMENTS = 4096;
@@ -75,6 +77,11 @@ export class RuleCache {
   match(bucket: Bucket, key: string, tagging: string | null): readonly ReplicationRule[] {
     const rules = this.rules(bucket);
     return rules.length === 0 || isExcluded(bucket.versioning, key) ? NO_RULES : matchRules(rules, key, tagging);
+  }
+
+  /** The name of the site that a target stands for. Undefined for a target of the bucket's own rules. */
+  siteOf(bucket: string, arn: string): string | undefined {
+    return this.sources.flatMap((source) => source.siteOf?.(bucket, arn) ?? [])[0];
   }
 
   /** The earliest `RuleSource.receivedUntilMs`. Infinity if no other site reports its backlog. */

@@ -174,8 +174,9 @@ export class BucketRemovals {
     }
 
     const rules = replicator.ruleCache.rules(bucket).filter(({ arn }) => !gone.has(arn));
+    const siteOf = (name: string, arn: string) => replicator.ruleCache.siteOf(name, arn);
     try {
-      await removeTombstonesOf(bucket, { objects, pools, ruleCache: { rules: () => rules } });
+      await removeTombstonesOf(bucket, { objects, pools, ruleCache: { rules: () => rules, siteOf } });
     } catch (error) {
       if (!(error instanceof ObjectError) || error.code !== "BucketNotEmpty") throw error;
       return { kind: "purges-pending", message: error.message };

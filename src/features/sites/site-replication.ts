@@ -29,6 +29,7 @@ import type { SiteFacts } from "./metrics.ts";
 import { MinioSites } from "./minio-sites.ts";
 import { type GroupHost, type SiteDeps, SiteGroup } from "./site-group.ts";
 import { accessKeyOf, ensureSiteKeys } from "./site-keys.ts";
+import { arnOf } from "./site-rules.ts";
 
 const RETRY_MS = 5_000;
 /** Finds a change whose node died before it could announce it. */
@@ -140,6 +141,10 @@ export class SiteReplication implements RuleSource, GroupHost {
       if (targets.length > 0 && isAllOwn) return [];
     }
     return this.group?.rules.targetsOf(bucket) ?? [];
+  }
+
+  siteOf(bucket: string, arn: string): string | undefined {
+    return this.current?.peers.find(({ site }) => arnOf(site, bucket) === arn)?.site.name;
   }
 
   receivedUntilMs(bucket: string): number {

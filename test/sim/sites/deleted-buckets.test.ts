@@ -3,6 +3,7 @@
  * stays.
  */
 import { expect, test } from "bun:test";
+import { rejectionOf } from "../rejection-of.ts";
 import { BUCKET } from "./site.ts";
 import { World } from "./world.ts";
 
@@ -30,5 +31,22 @@ test("a deleted bucket leaves no counts of replicas, proxied reads or failed tra
   for (const site of [source, target]) await site.call("DELETE", "");
   await world.time.pass(10_000);
   expect(await remembered()).toEqual([0, 0, 0]);
+  world.end();
+});
+
+test("a bucket whose deletes wait for an offline site is refused with the name of that site", async () => {
+  const world = new World();
+  const berlin = await world.addWithBucket("berlin");
+  const paris = await world.add("paris");
+  await berlin.join([paris]);
+  const versionId = await berlin.put("key", "content");
+  await world.time.pass(15_000);
+
+  world.cut(berlin, paris);
+  await berlin.delete("key", versionId);
+  const refusal = String(await rejectionOf(berlin.call("DELETE", "")));
+
+  expect(refusal).toMatch(/The site \S*paris\S* is offline/);
+  expect(refusal).not.toContain("rules");
   world.end();
 });

@@ -1,4 +1,4 @@
-/** Builds the Node (`feature/node.ts`) on an open store, for the server and for the simulator of sites. */
+/** Builds the Node (`features/node.ts`) on an open store, for the server and for the simulator of sites. */
 
 import { reachableHost } from "#app/config/option-values.ts";
 import type { ServerOptions } from "#app/config/options.ts";

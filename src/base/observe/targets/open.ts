@@ -8,7 +8,7 @@ import type { Queues } from "../status/queues.ts";
 import { hasAuditTarget, LogTargets, type LogTargetsOptions } from "./log-targets.ts";
 import { addLogTargetMetrics, targetName } from "./metrics.ts";
 
-/** The part of `feature/node.ts` that log targets need. This layer lies below it. */
+/** The part of `features/node.ts` that log targets need. This layer lies below it. */
 interface LogTargetsNode extends Pick<LogTargetsOptions, "clock" | "log" | "loops" | "trust"> {
   readonly deploymentId: string;
   readonly version: string;
