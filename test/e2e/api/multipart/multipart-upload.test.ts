@@ -171,9 +171,9 @@ test("an upload is gone for everybody as soon as its Complete answers [slow]", a
     expect({
       partsCode: parts.code,
       lateCode: late.code,
-      abortCode: abort.code,
+      abortStatus: abort.status,
       texts: texts(uploads.text, "UploadId"),
-    }).toEqual({ partsCode: "NoSuchUpload", lateCode: "NoSuchUpload", abortCode: "NoSuchUpload", texts: [] });
+    }).toEqual({ partsCode: "NoSuchUpload", lateCode: "NoSuchUpload", abortStatus: 204, texts: [] });
     const sent = await sending;
     expect([200, 404], sent.text).toContain(sent.status);
     expect((await s3.call("GET", path)).text).toBe("part");
