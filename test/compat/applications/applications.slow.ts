@@ -73,7 +73,7 @@ async function useSherd(store: Store, applications: readonly Application[]): Pro
   await store.start();
   await using workload = new Workload(applications, report);
   await recover(store, workload);
-  checkLog(store, SILENCE);
+  checkLog(store, { required: [], allowed: [/^differs from MinIO /] });
 
   const incidents = NODES === 1 ? ON_ONE_FOLDER : ON_FOUR_NODES;
   for (const incident of incidents) {

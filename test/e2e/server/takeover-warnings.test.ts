@@ -3,10 +3,9 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { AdminClient } from "../../support/admin-client.ts";
 import { fixturePath } from "../../support/fixtures.ts";
 import { NodeProcesses } from "../../support/node-processes.ts";
-import { callAt } from "../../support/server.ts";
+import { S3Client } from "../../support/s3-client.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -25,14 +24,8 @@ function drivesOfMinio(): string {
 }
 
 async function awaitCheck({ url }: ServerProcess): Promise<void> {
-  const { hostname: host, port } = new URL(url);
-  const admin = new AdminClient(
-    { call: (method, path, options = {}) => callAt({ host, port: Number(port) }, method, path, options) },
-    ROOT.SHERD_ROOT_USER,
-    ROOT.SHERD_ROOT_PASSWORD,
-  );
-
-  const isComplete = async () => (await admin.call("GET", "sherd/takeover")).json?.isComplete === true;
+  const client = new S3Client(url, ROOT.SHERD_ROOT_USER, ROOT.SHERD_ROOT_PASSWORD);
+  const isComplete = async () => JSON.parse((await client.adminGet("sherd/takeover")).text).isComplete === true;
   await waitFor("the check of the takeover", isComplete);
 }
 

@@ -15,6 +15,7 @@ import { decodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
 import { ConfigSeal } from "#domain/iam/config-seal.ts";
 import { IAM_FOLDER, isLeafPath } from "#domain/iam/iam-state.ts";
 import { MINIO_STATE_PATH } from "#features/sites/minio-state.ts";
+import { clusterHealth } from "#store/erasure/set/health.ts";
 import { bucketDocumentPath } from "#store/erasure/store.ts";
 import type { BuiltNode } from "../assembly/build-node.ts";
 import { bucketWarnings, nestedWarning, siteWarnings } from "./takeover-advice.ts";
@@ -40,7 +41,7 @@ export async function logTakeoverWarnings(node: BuiltNode, stop: AbortSignal): P
   const warnings = [
     ...siteWarnings(await node.pools.readDocument(MINIO_STATE_PATH)),
     ...(await warningsOnBuckets(node, stop)),
-    ...(await warningsOnIdentities(node, stop)),
+    ...(await warningsOnIdentities(node, stop).catch((error: unknown) => [notChecked(node, "policies", error)])),
   ];
   stop.throwIfAborted();
   if (!(await claim(node))) return;
@@ -83,13 +84,20 @@ async function warningsOnBuckets(node: BuiltNode, stop: AbortSignal): Promise<st
       if (nested !== undefined) warnings.push(nestedWarning(`${bucket}/${nested}`));
       keysLeft = nested === undefined ? keysLeft - keys.length : 0;
     } catch (error) {
-      // One damaged bucket must not hide the warnings on the others.
-      if (!(error instanceof OperatingError) || error instanceof QuorumError) throw error;
-      warnings.push(`bucket ${bucket} was not checked: ${messageOf(error)}`);
+      warnings.push(notChecked(node, `bucket ${bucket}`, error));
     }
     await objects.clock.yieldNow();
   }
   return warnings;
+}
+
+/**
+ * Returns a warning for a read that failed, because one damaged document must not hide the other warnings. Throws the
+ * error if the whole store lacks a quorum, so that the check is repeated.
+ */
+function notChecked({ pools }: BuiltNode, subject: string, error: unknown): string {
+  if (!(error instanceof OperatingError) || !clusterHealth(pools.activeSets).writable) throw error;
+  return `${subject} could not be checked: ${messageOf(error)}`;
 }
 
 async function firstKeys({ pools }: BuiltNode, bucket: string, signal: AbortSignal): Promise<string[]> {
