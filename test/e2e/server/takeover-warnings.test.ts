@@ -38,8 +38,11 @@ async function warningsOf(...servers: ServerProcess[]): Promise<string[]> {
 }
 
 function expectEachOnce(warnings: readonly string[]): void {
-  expect(warnings).toContainEqual(expect.stringMatching(/^policy .* upload with tags/));
-  expect(warnings).toEqual([...new Set(warnings)]);
+  expect(warnings).toEqual([
+    expect.stringMatching(/^bucket conf: its policy depends on aws:SourceIp/),
+    expect.stringMatching(/^listings will also show .* plain\/x\/y/),
+    expect.stringMatching(/^policy staff-rw depends on aws:SourceIp/),
+  ]);
 }
 
 test("the first start logs the warnings, and the second does not", async () => {

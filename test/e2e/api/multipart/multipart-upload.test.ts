@@ -146,10 +146,7 @@ test("of concurrent completes and aborts the first decides, and no drive counts 
       ...Array.from({ length: 3 }, () => upload(path, id, 2, filled(1))),
     ]);
     const statuses = answers.map((a) => a.status);
-    expect([statuses.filter((s) => s >= 500), statuses.slice(5, 8).filter((s) => s === 204).length <= 1]).toEqual([
-      [],
-      true,
-    ]);
+    expect([statuses.filter((s) => s >= 500), statuses.slice(5, 8)]).toEqual([[], [204, 204, 204]]);
     const done = new Set(statuses.slice(0, 5));
     expect([...done].length).toBe(1);
     expect((await s3.call("GET", path)).status).toBe(done.has(200) ? 200 : 404);
