@@ -58,7 +58,8 @@ test("files, old versions and unfinished uploads each have their figure, and upl
 
   await button(page.getByRole("row", { name: "ends" }), "Abort").click();
   await web.s3("DELETE", "/used/ends", { query: ended });
-  await accepts(page, "abort-upload", async () => !(await listed("used", "uploads")).includes("ends"));
+  await refuses(page, "abort-upload", "NoSuchUpload");
+  await button(page, "Cancel").click();
   await sees(figure(page, "Unfinished uploads"), /^3 uploads$/);
   await button(page.getByRole("row", { name: "three" }), "Abort").click();
   await accepts(page, "abort-upload", async () => (await listed("used", "uploads")).join() === "one,two");

@@ -125,7 +125,7 @@ if (IS_LONG)
 test.skipIf(refusal !== null)("a drive without inodes is reported as such (needs mounts)", async () => {
   using _ = new MountedDrive(join(root, "few-inodes"), 900 * 1024 * 1024, 200);
   await using server = await ServerProcess.start({ cwd: root, endpoints: ["./few-inodes/drive"], flags: FLAGS });
-  await server.client.put("/bucket");
+  await server.client.put("/bucket", "");
 
   let count = 0;
   const upload = () => server.client.put(`/bucket/${count++}`, Buffer.alloc(150_000));

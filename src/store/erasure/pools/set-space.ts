@@ -15,7 +15,7 @@ import {
 } from "#base/core/shared-space.ts";
 import { withTimeout } from "#base/core/timeout.ts";
 import type { DriveOutcome } from "#store/storage/drive/drive.ts";
-import type { DriveSpace } from "#store/storage/drive/drive-space.ts";
+import { type DriveSpace, FREE_INODES_MIN } from "#store/storage/drive/drive-space.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import { type PoolState, takesData } from "../layout/layout.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -25,6 +25,11 @@ import { pollDrives } from "../set/query-drives.ts";
 
 /** By position; null = no drive, or it timed out. */
 export type Spaces = readonly (DriveSpace | null)[];
+
+/** Whether a drive is full for lack of inodes. The margin is for those that its unapplied commits will still take. */
+export function lacksInodes({ totalInodes, freeInodes }: DriveSpace): boolean {
+  return totalInodes > 0 && freeInodes < 4 * FREE_INODES_MIN; // without a fixed number of inodes, both are 0
+}
 
 /**
  * The space of each drive's whole file system. Sums need `StoreSpace`, because drives may share one. `graceMs`: how

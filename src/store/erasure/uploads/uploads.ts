@@ -577,3 +577,8 @@ function noteMissed({ set, path }: UploadLocation, done: readonly number[], remo
     set.hints?.addHint({ key: systemKey(path), stamp: set.resources.stamps.above(0n), removed }, missed);
   }
 }
+
+/** Whether the text has the form of an upload ID, whether or not that upload exists. */
+export function isUploadId(text: string): boolean {
+  return decodeUploadId(text) !== null;
+}

@@ -21,8 +21,3 @@ export interface DriveSpace extends DriveLocation {
 
 /** With fewer free inodes, a drive rejects new data. */
 export const FREE_INODES_MIN = 64;
-
-/** Whether a drive is full for lack of inodes. The margin is for those that its unapplied commits will still take. */
-export function lacksInodes({ totalInodes, freeInodes }: DriveSpace): boolean {
-  return totalInodes > 0 && freeInodes < 4 * FREE_INODES_MIN; // without a fixed number of inodes, both are 0
-}

@@ -1,6 +1,7 @@
 /** What takes a bucket's space: current files, old versions and unfinished uploads. And the ways to free it. */
 import { Trash2 } from "lucide-react";
 import { type Rights, useBucketDetails, useRights } from "../../api/account.ts";
+import { orElse } from "../../api/errors.ts";
 import { s3 } from "../../api/s3.ts";
 import { type Amount, bytesOf, type OpenUpload, openUploadsOf, sizeOf } from "../../api/space.ts";
 import { queueAbortUploads, queueEmptyBucket } from "../../tasks/empty-bucket.ts";
@@ -144,6 +145,8 @@ function AbortDialog(props: { bucket: string; upload: OpenUpload; onEnd: () => v
 
   const abort = async () => {
     try {
+      // An abort also succeeds if the upload has been completed meanwhile. Listing its parts reports that.
+      await orElse(s3("GET", bucket, { key, query: { uploadId, "max-parts": "1" } }), null, "AccessDenied");
       await s3("DELETE", bucket, { key, query: { uploadId } });
       forgetUpload(upload);
     } finally {
