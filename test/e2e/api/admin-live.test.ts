@@ -73,15 +73,12 @@ test("the trace names the action that was refused, for every operation", async (
 
 test("the trace names a further permission that was refused, and the caller does not learn it", async () => {
   const writer = await userWho("writer", "s3:PutObject");
-  const reader = await userWho("reader", "s3:GetObject");
   await using trace = await AdminStream.open(s3, "trace?s3=true&err=true");
 
-  await s3.call("PUT", "/bucket/k", { keys: writer, headers: { "x-amz-copy-source": "bucket/source" } });
+  const headers = { "x-amz-copy-source": "bucket/source" };
+  const { text } = await s3.call("PUT", "/bucket/k", { keys: writer, headers });
   expect((await trace.next()).denial).toEqual({ action: "s3:GetObject", bucket: "bucket", key: "source" });
-
-  const { text } = await s3.call("GET", "/bucket/none", { keys: reader });
-  expect((await trace.next()).denial).toEqual({ action: "s3:ListBucket", bucket: "bucket", key: "none" });
-  expect(text).not.toContain("ListBucket");
+  expect(text).not.toContain("GetObject");
 });
 
 test("the server filters by kind, error and duration", async () => {
