@@ -57,7 +57,8 @@ async function start(
   if (isForced) await heals.stopPath(path);
   const other = (await heals.running()).find((one) => one.path.startsWith(path) || path.startsWith(one.path));
   if (other?.path === path) {
-    if (Bun.deepEquals(other.settings, settings)) return other;
+    // `mc` expects to join. `sherd heal` must not, because its summary would lack the results delivered so far.
+    if (Bun.deepEquals(other.settings, settings) && call.optional("exclusive") !== "true") return other;
     throw new AdminError(
       "XMinioHealAlreadyRunning",
       "A heal with other options is running on this path. --force-start replaces it.",

@@ -1,4 +1,6 @@
 /** Parses the command line into a command, its flags and its drives. Usage errors are returned as a Command. */
+import { findSetAlias } from "#app/client/aliases.ts";
+import { ClientError } from "#app/client/call.ts";
 import { FLAGS, type FlagName, type FlagRow, refuseOddSwitches } from "#app/client/flags.ts";
 import { type Flag, fitsUsage, splitArguments } from "#app/config/arguments.ts";
 import { endpointsOf, otherDrives, refuseQuotedVariables } from "#app/config/endpoint-arguments.ts";
@@ -8,9 +10,11 @@ import { type GivenFlags, OPTION_ROWS, type OptionName, readOptions, type Server
 import { SFTP_SEPARATOR } from "#app/config/sftp-options.ts";
 import { UsageError } from "#app/config/usage-error.ts";
 import { nearestOrHelp } from "#base/core/formats/nearest-name.ts";
+import { homeFolder } from "#base/sys/machine.ts";
 import type { OnDrives } from "./command.ts";
-import { COMMANDS, CONNECTION_FLAGS, type CommandName, type CommandRow, callsServer } from "./commands.ts";
+import { COMMANDS, CONNECTION_FLAGS, type CommandName, type CommandRow, onlyCallsServer } from "./commands.ts";
 import { completionFor, SHELLS } from "./completion.ts";
+import { namesServer } from "./heal-operands.ts";
 import { commandHelp, GROUPS, groupHelp, settingsHelp, shortHelp } from "./help-text.ts";
 import type { RemoteCommand } from "./remote/operands.ts";
 
@@ -127,10 +131,14 @@ function helpFor(positional: readonly string[]): string {
  * Refuses flags that the command does not have. A command that ignored the flag of another would do what was not asked:
  * `sherd pool drain --dry-run` would drain.
  */
-function refuseForeignFlags(name: CommandName, flags: Flags): void {
-  const { flags: own, remote }: CommandRow = COMMANDS[name];
+function refuseForeignFlags(name: CommandName, flags: Flags, callsServer: boolean): void {
+  const { flags: own }: CommandRow = COMMANDS[name];
   const isShared = (flag: string): boolean =>
-    remote === undefined ? !OWN_FLAGS.includes(flag) && flag !== "read-only" : REMOTE_FLAGS.includes(flag);
+    callsServer ? REMOTE_FLAGS.includes(flag) : !OWN_FLAGS.includes(flag) && flag !== "read-only";
+
+  if (name === "heal" && callsServer && flags.has("drive-wait"))
+    throw new UsageError("--drive-wait is only for drives");
+  if (name === "heal" && !callsServer && flags.has("force")) throw new UsageError("--force is only for a server");
 
   const foreign = [...flags.keys()].find((flag) => !own.includes(flag) && !isShared(flag));
   if (foreign !== undefined) throw new UsageError(`sherd ${name} has no flag --${foreign}; see sherd ${name} --help`);
@@ -142,6 +150,11 @@ function refuseFlagVariables(env: Environment): void {
     const name = `SHERD_${flag.toUpperCase().replaceAll("-", "_")}`;
     if (env[name]) throw new UsageError(`${name} is not a setting: unset it. Commands take the flag --${flag}`);
   }
+}
+
+function isAlias(name: string, flags: Flags, env: Environment): boolean {
+  const text = (flag: string): string | undefined => flags.get(flag)?.at(-1);
+  return findSetAlias({ program: "sherd", shell: { env, homeFolder }, text }, name) !== undefined;
 }
 
 function completionCommand(typed: string | undefined): Command {
@@ -159,17 +172,19 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
 
   const name = commandNameOf(words);
   if (name === undefined) throw unknownCommand(first, words);
-  refuseForeignFlags(name, flags);
 
   const operands = words.slice(name.split(" ").length);
+  const healsServer = name === "heal" && namesServer(operands, (alias) => isAlias(alias, flags, ofProcess), read);
+  refuseForeignFlags(name, flags, healsServer || onlyCallsServer(name));
+
   const settings = settingsIn(flags);
   const env = withSettingFiles(ofProcess, read);
 
-  if (callsServer(name)) {
+  if (onlyCallsServer(name) || (name === "heal" && healsServer)) {
     refuseFlagVariables(env);
     const { operands: usage, examples, remote: run } = COMMANDS[name];
     const misuse = `sherd ${name} takes ${usage}: for example ${examples[0]}`;
-    if (!fitsUsage(usage, operands.length)) throw new UsageError(misuse);
+    if (!healsServer && !fitsUsage(usage, operands.length)) throw new UsageError(misuse);
 
     const own = ownFlagsIn(flags, (flag) => Object.hasOwn(FLAGS, flag));
     return { name: "remote", run, usage, misuse, operands, flags: own, settings, env };
@@ -216,7 +231,7 @@ export function parseCommandLine(
   try {
     return readCommand(argv, env, read);
   } catch (error) {
-    if (error instanceof UsageError) return { name: "error", message: error.message };
+    if (error instanceof UsageError || error instanceof ClientError) return { name: "error", message: error.message };
     throw error;
   }
 }

@@ -27,7 +27,7 @@ export type RunCommand = (command: OnDrives, runtime: CommandRuntime, print: (te
 
 /** Advice for cluster users, since these commands can reach only local drives. */
 const ON_A_NODE = {
-  heal: "the nodes heal all drives while they run",
+  heal: "to heal a running cluster, name one node, as in sherd heal http://node1:9000",
   quarantine: "pass this machine's directories to list its quarantine",
   "drive flush": "a node flushes on SIGTERM, so start it and stop it again",
   "drive repair": "pass the damaged drive's local directory",

@@ -6,6 +6,7 @@ import { planStart } from "./plan-start.ts";
 import { quarantine } from "./quarantine.ts";
 import { clock } from "./remote/clock.ts";
 import { flushServer } from "./remote/flush-server.ts";
+import { healServer } from "./remote/heal-server.ts";
 import { importAll, verifyAll } from "./remote/import.ts";
 import { inspect } from "./remote/inspect.ts";
 import { lifecycleStatus, previewRules, startRules } from "./remote/lifecycle.ts";
@@ -32,7 +33,7 @@ export interface CommandRow {
   readonly critical?: string;
   /** Runs a command that opens drives. */
   readonly onDrives?: RunCommand;
-  /** Runs a command that calls a server. It also takes CONNECTION_FLAGS. */
+  /** Runs a command that calls a server. It also takes CONNECTION_FLAGS. If a row has both, the operands decide. */
   readonly remote?: RunRemote;
 }
 
@@ -74,12 +75,13 @@ export const COMMANDS = {
     onDrives: planStart,
   },
   heal: {
-    purpose: "rebuild missing or corrupt data on these drives while the server is stopped",
-    operands: "ENDPOINT…",
-    flags: ["dry-run", "drive-wait"],
-    examples: ["sherd heal /mnt/disk{1...4}", "sherd heal --dry-run /mnt/disk{1...4}"],
-    failure: "some objects could not be healed, or a dry run has found damage; the log names them",
+    purpose: "verify and repair the data of a running server, or of stopped drives",
+    operands: "SERVER[/BUCKET[/PREFIX]] | ENDPOINT…",
+    flags: ["dry-run", "force", "json", "drive-wait"],
+    examples: ["sherd heal prod", "sherd heal --dry-run prod/photos/2026/", "sherd heal /mnt/disk{1...4}"],
+    failure: "something is still damaged, a drive is offline, or the heal did not finish; the output says which",
     onDrives: heal,
+    remote: onOneServer(healServer),
   },
   client: {
     purpose: "manage buckets, objects and users with mc-compatible commands",
@@ -319,12 +321,14 @@ export const COMMANDS = {
 
 export type CommandName = keyof typeof COMMANDS;
 
+/** The commands that have no other form than that of calling a server. */
 type RemoteName = {
   [Name in CommandName]: (typeof COMMANDS)[Name] extends { readonly remote: RunRemote } ? Name : never;
-}[CommandName];
+}[Exclude<CommandName, "heal">];
 
-export function callsServer(name: CommandName): name is RemoteName {
-  return "remote" in COMMANDS[name];
+export function onlyCallsServer(name: CommandName): name is RemoteName {
+  const { remote, onDrives }: CommandRow = COMMANDS[name];
+  return remote !== undefined && onDrives === undefined;
 }
 
 /** Exit codes of all commands. */

@@ -18,6 +18,9 @@ const ONE_SERVER =
   "SERVER is a client alias, HOST:PORT or a URL. " +
   "Without an alias, the credentials come from SHERD_ROOT_USER and SHERD_ROOT_PASSWORD.";
 
+const SERVER_OR_ENDPOINTS =
+  "To heal a stopped server, name the directories of its drives instead. Write ./data if data is also an alias.";
+
 const TWO_SERVERS =
   "Each operand is ALIAS[/BUCKET[/PREFIX]], with a client alias or a URL as ALIAS. For a URL in the first " +
   "operand, set SHERD_FROM_ACCESS_KEY and SHERD_FROM_SECRET_KEY. For a URL in the second operand, set " +
@@ -29,7 +32,11 @@ const CREDENTIALS: readonly Row[] = [
 ];
 
 /** The client's texts name variables that these commands do not read. */
-const OWN_HELP: Readonly<Record<string, string>> = { json: "print JSON", insecure: "accept any TLS certificate" };
+const OWN_HELP: Readonly<Record<string, string>> = {
+  json: "print JSON",
+  insecure: "accept any TLS certificate",
+  force: "replace a heal that the server is running on the same path",
+};
 
 /** The commands of each of these groups share a row, so that the list fits a screen. */
 export const GROUPS: Readonly<Record<string, string>> = {
@@ -81,6 +88,7 @@ export function commandHelp(name: CommandName): string {
   const command: CommandRow = COMMANDS[name];
   const { purpose, operands, examples } = command;
   const opensDrives = /ENDPOINT|DRIVE/.test(operands);
+  const onDrives = command.remote === undefined ? "Run this command" : "On drives, run this command";
   const flags = flagsOf(command).map((flag): Row => [flagText(flag), flag.help]);
 
   return page([
@@ -91,13 +99,15 @@ export function commandHelp(name: CommandName): string {
     flags.length === 0 ? "" : `Flags:\n${table(flags)}`,
     name === "server" ? `Environment:\n${table(CREDENTIALS)}` : "",
     name === "server" ? "Run sherd help settings for all flags and variables." : "",
-    opensDrives && name !== "server" ? "Run this command with the same environment and flags as the server." : "",
+    opensDrives && name !== "server" ? `${onDrives} with the same environment and flags as the server.` : "",
     `Exit codes:\n${table(exitCodeRows(name))}`,
   ]);
 }
 
 function aboutOperands({ operands, flags, remote }: CommandRow): string {
-  if (operands.includes("ENDPOINT")) return ENDPOINTS;
+  if (operands.includes("ENDPOINT")) {
+    return remote === undefined ? ENDPOINTS : `${ONE_SERVER} ${SERVER_OR_ENDPOINTS}`;
+  }
   if (flags.includes("workers")) return TWO_SERVERS;
   return remote === undefined ? "" : ONE_SERVER;
 }
@@ -110,8 +120,9 @@ export interface ShownFlag {
 
 /** Returns the flags that the command's help shows. */
 export function flagsOf({ flags, remote }: CommandRow): ShownFlag[] {
-  if (remote !== undefined) return [...flags, ...CONNECTION_FLAGS].map(ownFlag);
-  return flags.map((name) => settingFlags().find(({ flag }) => flag === name) ?? ownFlag(name));
+  const settingOrOwn = (name: string): ShownFlag => settingFlags().find(({ flag }) => flag === name) ?? ownFlag(name);
+  if (remote === undefined) return flags.map(settingOrOwn);
+  return [...flags, ...CONNECTION_FLAGS].map((name) => (name in FLAGS ? ownFlag(name) : settingOrOwn(name)));
 }
 
 export function settingFlags(): ShownFlag[] {

@@ -19,6 +19,9 @@ export interface FoundAlias extends Alias {
   readonly source: string;
 }
 
+/** The part of a Call that says where the aliases are. */
+type AliasSource = Pick<Call, "program" | "text"> & { readonly shell: Pick<Call["shell"], "env" | "homeFolder"> };
+
 const FILE_VERSION = "10";
 /** As `mc` reads it: the keys are optional and not percent-encoded, and the secret may contain `/` and `@`. */
 const MC_HOST = /^(https?:\/\/)(?:([^:]*):([^:]*)(?::(.*))?@)?([^@]+)$/s;
@@ -29,7 +32,7 @@ export const LOCAL = { url: "http://localhost:9000", accessKey: "", secretKey: "
  * Returns the folders that may have aliases. Aliases are saved in the first. `sherd` also finds those of `mcli`, as
  * distributions call the client.
  */
-export function configFolders(call: Call): [string, ...string[]] {
+export function configFolders(call: AliasSource): [string, ...string[]] {
   const { program, shell } = call;
   const given = call.text("config-dir") || shell.env["MC_CONFIG_DIR"];
   if (given) return [given];
@@ -51,7 +54,7 @@ export function findAlias(call: Call, name: string): FoundAlias | undefined {
  * Looks up an alias in its MC_HOST_ variable, or else in the configuration files. Throws ClientError, which repeats no
  * secret, if the variable or a file is invalid.
  */
-export function findSetAlias(call: Call, name: string): FoundAlias | undefined {
+export function findSetAlias(call: AliasSource, name: string): FoundAlias | undefined {
   const variable = `MC_HOST_${name}`;
   const value = call.shell.env[variable];
   if (value) return aliasInUrl(variable, value);

@@ -20,6 +20,7 @@ const BACKOFF = { firstMs: 250, maxMs: 4_000 };
  * `mc`. Others get 30 s.
  */
 const ATTEMPTS = { unknown: 6, known: 12 };
+const CLEAN_UP_MS = 3_000;
 
 interface ConnectionOptions extends Expectation {
   /** Files and folders of certificate authorities, besides those of the system and of the aliases' folder. */
@@ -106,6 +107,11 @@ export class Connection {
   /** Sends a request with retries, and returns the whole response. Throws RemoteError if the request fails. */
   call(request: RemoteRequest): Promise<WholeResponse> {
     return this.retry(() => this.client.call({ ...request, signal: this.shell.signal }));
+  }
+
+  /** Sends one request that cleans up, even if the command has been interrupted. Throws RemoteError. */
+  async callAfterInterrupt(request: RemoteRequest): Promise<void> {
+    await this.client.call({ ...request, timeoutMs: CLEAN_UP_MS });
   }
 
   /**

@@ -9,7 +9,7 @@ export interface IndexCheck {
   readonly buckets: readonly string[];
   readonly signal: AbortSignal;
   /** Called with the number of rows after each page. */
-  readonly onRows?: (rows: number) => void;
+  readonly onRows?: ((rows: number) => void) | undefined;
 }
 
 /**

@@ -14,9 +14,8 @@ import type { JobTable } from "#store/jobs/job-table.ts";
 import type { JobKind, JobRunner } from "#store/jobs/runner.ts";
 import { estimatedEndMs } from "#store/jobs/status.ts";
 import { COMPARISON, ComparisonJob } from "./comparison.ts";
-import type { DriveHealDeps } from "./drives/drive-healer.ts";
 import type { ManagedSet } from "./drives/managed-set.ts";
-import { REBUILD, RebuildJob } from "./drives/rebuild.ts";
+import { REBUILD, type RebuildDeps, RebuildJob } from "./drives/rebuild.ts";
 import { type BucketDeps, REPLAY, ReplayJob } from "./hints/hint-replay.ts";
 import type { OrphanedHints } from "./hints/orphaned-hints.ts";
 import { recordNames } from "./lost-records.ts";
@@ -33,7 +32,7 @@ export type ScannerTotals = Omit<HealFacts["scan"], "sets">;
 export interface HealSettings extends ScanSettings, ScrubSettings {}
 
 export interface HealJobsOptions extends RepairDeps {
-  readonly store: BucketDeps["store"] & DriveHealDeps["store"];
+  readonly store: BucketDeps["store"] & RebuildDeps["store"];
   readonly sets: readonly ManagedSet[];
   readonly settings: HealSettings;
   /** Absent: no other node writes to the drives. */

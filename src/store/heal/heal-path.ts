@@ -3,6 +3,7 @@
  * every heal, it removes only versions that are proven deleted (docs/internals/special-cases.md §10).
  */
 import { counted } from "#base/core/formats/counted.ts";
+import type { Locks } from "#base/core/locks.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import type { Log } from "#base/observe/log.ts";
 import { POOL_META_PATH } from "#store/erasure/layout/pool-meta.ts";
@@ -11,18 +12,26 @@ import { isCorruptMetaError } from "#store/erasure/repair/clear-damage.ts";
 import { type CopyState, type VersionCopies, versionCopies } from "#store/erasure/repair/version-copies.ts";
 import { readViews, walkSet } from "#store/erasure/repair/walk-set.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import type { Entry } from "#store/jobs/job.ts";
+import type { Entry, Pass } from "#store/jobs/job.ts";
 import { runOnce } from "#store/jobs/job-run.ts";
 import { bucketsOfSet } from "#store/jobs/set-buckets.ts";
+import { skipUnlisted } from "#store/jobs/walk-keys.ts";
 import type { Drive, ObjectPath } from "#store/storage/drive/drive.ts";
 import { decodeKey, ESCAPED, encodeKey, fromStored, isEscaped, pathOf } from "#store/storage/drive/key-path.ts";
-import { SYSTEM_BUCKET, SYSTEM_PATHS } from "#store/storage/drive/paths.ts";
+import { isMinioCache, isUploadKey, SYSTEM_BUCKET, SYSTEM_PATHS } from "#store/storage/drive/paths.ts";
 import { checkIndexes } from "./check-indexes.ts";
-import type { HealStore } from "./drives/drive-healer.ts";
 import { forgetLost } from "./lost-records.ts";
 import { repairKey } from "./repair-key.ts";
 
 const KEYS_AT_ONCE = 8;
+/** The most unreadable directories that are named for one bucket and set. */
+const SKIPPED_MAX = 1_000;
+
+/** The part of Pools that heals use. */
+export interface HealStore {
+  readonly locks: Locks;
+  listBuckets(): Promise<readonly { readonly name: string }[]>;
+}
 
 export interface HealPathRequest {
   /** "" = all buckets, and the configuration. */
@@ -35,6 +44,8 @@ export interface HealPathRequest {
   /** Every shard is verified. Otherwise only the shards of keys that lack one. */
   readonly isDeep: boolean;
   readonly sets: readonly ErasureSet[];
+  /** Also heals the open uploads. Only for a stopped store: the parts that clients are sending look like damage. */
+  readonly withUploads?: boolean;
 }
 
 export interface HealItem {
@@ -71,6 +82,8 @@ export async function healPath(store: HealStore, order: HealPathRequest, deps: P
     throw new Error(`the bucket ${order.bucket} does not exist`);
   }
 
+  if (order.withUploads === true) await run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.multipart}/`);
+
   const buckets = known.filter((bucket) => order.bucket === "" || order.bucket === bucket);
   for (const bucket of buckets) {
     await deps.emit(await run.bucket(bucket));
@@ -79,7 +92,7 @@ export async function healPath(store: HealStore, order: HealPathRequest, deps: P
   }
 
   if (order.isDryRun || !order.isRecursive || order.prefix !== "") return;
-  for (const set of order.sets) await checkIndexes(set, { buckets, signal: deps.signal });
+  for (const set of order.sets) await checkIndexes(set, { buckets, signal: deps.signal, onRows: deps.onIndexRows });
 }
 
 /**
@@ -102,6 +115,8 @@ interface PathHealDeps {
   readonly log: Log;
   /** Takes one result. The heal waits for it. */
   readonly emit: (item: HealItem) => Promise<void>;
+  /** Takes the number of rows in each step of the check of the key indexes, which ends a heal of whole buckets. */
+  readonly onIndexRows?: (rows: number) => void;
 }
 
 class PathHeal {
@@ -132,21 +147,29 @@ class PathHeal {
         });
         await emitted;
       };
-      const job = { set, concurrency: KEYS_AT_ONCE, entries: () => this.find(set, bucket, prefix), visit };
+      const entries = (pass: Pass) => this.find(set, bucket, prefix, pass);
+      const job = { set, concurrency: KEYS_AT_ONCE, entries, visit };
+
+      // `heal` turns its own failures into items, so these are the directories that the walk had to skip.
+      const skipped: HealItem[] = [];
+      const onFailure = ({ path }: ObjectPath, error: unknown): void => {
+        if (skipped.length === SKIPPED_MAX) return;
+        skipped.push(unwalkedItem(set, { bucket, key: decodeKey(path), detail: messageOf(error) }, "unknown"));
+      };
 
       try {
         if (!this.order.isDryRun) await recheckPrefix(set, { bucket, prefix }, signal);
-        await runOnce(job, { signal, onFailure: () => undefined }); // `heal` turns failures into items
+        await runOnce(job, { signal, onFailure });
       } catch (error) {
         signal.throwIfAborted();
-        const states = set.drives.map(() => "offline");
-        const place = { type: "bucket", bucket, key: prefix, sets: [set.id] };
-        await emit({ ...NO_VERSION, ...place, detail: messageOf(error), before: states, after: states });
+        await emit(unwalkedItem(set, { bucket, key: prefix, detail: messageOf(error) }, "offline"));
       }
+
+      for (const item of skipped) await emit(item);
     }
   }
 
-  private async *find(set: ErasureSet, bucket: string, prefix: string): AsyncGenerator<Entry> {
+  private async *find(set: ErasureSet, bucket: string, prefix: string, pass: Pass): AsyncGenerator<Entry> {
     const isRecursive = this.order.isRecursive || bucket === SYSTEM_BUCKET;
     const isWanted = (key: string): boolean =>
       key.startsWith(prefix) && (isRecursive || !key.slice(prefix.length, -1).includes("/"));
@@ -160,11 +183,14 @@ class PathHeal {
     const directories = isEscaped(encodeKey(`${folder}x`)) ? [] : [folder.slice(0, -1)];
     if (bucket !== SYSTEM_BUCKET) directories.push(ESCAPED);
 
+    const onUnlisted = (directory: ObjectPath): void => skipUnlisted(set, pass, directory);
+
     for (const directory of directories) {
       const enters = (path: string): boolean =>
         directory === ESCAPED || (!isEscaped(fromStored({ bucket, path }).path) && isWanted(path));
-      const walk = { bucket, directory, after: "", pace: this.pace, readsAtOnce: KEYS_AT_ONCE, enters };
+      const walk = { bucket, directory, after: "", pace: this.pace, readsAtOnce: KEYS_AT_ONCE, enters, onUnlisted };
       for await (const { key, isObject, isUnread } of walkSet(set, walk)) {
+        if (isUnread) onUnlisted(key);
         if ((isObject || isUnread) && key.path !== own.path && isWanted(decodeKey(key.path))) yield { key };
       }
     }
@@ -212,7 +238,13 @@ class PathHeal {
     }
 
     const earlier = new Map(before.map(({ versionId, states }) => [versionId, states]));
-    return (after ?? before).map(({ states, ...version }) => {
+    // A client can send a lost part again, and MinIO's caches are no user's data.
+    const isExpendable = isUploadKey(key) || isMinioCache(key);
+    const reported = (after ?? before).filter(({ states, dataShards }) => {
+      return !isExpendable || failure !== "" || states.filter((state) => state === "ok").length >= dataShards;
+    });
+
+    return reported.map(({ states, ...version }) => {
       const good = states.filter((state) => state === "ok").length;
       const loss =
         good < version.dataShards
@@ -222,6 +254,16 @@ class PathHeal {
       return { ...place, ...version, detail, before: earlier.get(version.versionId) ?? states, after: states };
     });
   }
+}
+
+/** Returns the item for a part of a bucket whose keys could not be found. */
+export function unwalkedItem(
+  set: ErasureSet,
+  part: Pick<HealItem, "bucket" | "key" | "detail">,
+  state: CopyState,
+): HealItem {
+  const states = set.drives.map(() => state);
+  return { ...NO_VERSION, ...part, type: "bucket", sets: [set.id], before: states, after: states };
 }
 
 /** Makes the bucket's directory on a drive that lacks it. */

@@ -10,8 +10,7 @@ import { RpcTopic } from "#base/core/rpc-topic.ts";
 import type { Log } from "#base/observe/log.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import type { Rng } from "#base/sys/rng.ts";
-import type { HealStore } from "./drives/drive-healer.ts";
-import { type HealItem, type HealPathRequest, healPath } from "./heal-path.ts";
+import { type HealItem, type HealPathRequest, type HealStore, healPath } from "./heal-path.ts";
 
 /** The limit on sequences per node. A finished one is evicted for a new one. */
 const SEQUENCES_MAX = 32;

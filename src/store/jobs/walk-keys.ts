@@ -57,11 +57,7 @@ export async function* walkBucket(
   { bucket, path: after }: Entry["key"],
   { directories = false, readAhead = 1, withRows = false }: WalkKeysOptions = {},
 ): AsyncGenerator<Entry> {
-  // A directory that no drive can list must not keep the pass from the ones after it.
-  const onUnlisted = (directory: Entry["key"]): void => {
-    requireQuorum(set);
-    pass.skip(directory, new QuorumError("ReadQuorum", "no complete drive can read the directory"));
-  };
+  const onUnlisted = (directory: Entry["key"]): void => skipUnlisted(set, pass, directory);
 
   const visits = walkSet(set, {
     bucket,
@@ -80,6 +76,15 @@ export async function* walkBucket(
     if (visit.isObject || directories) yield visit;
   }
   requireQuorum(set);
+}
+
+/**
+ * Records a directory that no drive can list as a failure, so that the pass can go on with the ones after it. Throws
+ * QuorumError if the whole set cannot be read.
+ */
+export function skipUnlisted(set: ErasureSet, pass: Pass, directory: Entry["key"]): void {
+  requireQuorum(set);
+  pass.skip(directory, new QuorumError("ReadQuorum", "no complete drive can read the directory"));
 }
 
 /**

@@ -2,8 +2,8 @@
 import { expect, spyOn, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { Op } from "#base/sys/disk.ts";
-import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import { type Drive, DriveError } from "#store/storage/drive/drive.ts";
+import { healStore } from "../../support/heal-store.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
@@ -53,7 +53,7 @@ test("a rebuild does not fail because another node overwrites its current key", 
     await all.node(4).clock.sleep(1_000);
     return await stage(...call);
   };
-  const { failed } = await all.time.finish(healDrives(pools, { deep: false, signal: new AbortController().signal }));
+  const { failed } = await all.time.finish(healStore(pools, { deep: false, signal: new AbortController().signal }));
   expect([failed, drive.stageWhole]).toEqual([0, stage]);
 });
 

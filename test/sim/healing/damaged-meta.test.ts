@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { Errno } from "#base/sys/disk.ts";
 import { isCorruptMetaError } from "#store/erasure/repair/clear-damage.ts";
-import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
+import { healStore } from "../../support/heal-store.ts";
 import { listQuarantine } from "../listed-quarantine.ts";
 import { codec, keysWithHints, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
@@ -118,11 +118,11 @@ test("a heal leaves an unreadable xl.meta while an absent drive may know its con
   const drives = store.set.drives as (Drive | null)[];
   const offline = drives[3] as Drive;
   drives[3] = null;
-  await healDrives(store.pools, { deep: true, signal });
+  await healStore(store.pools, { deep: true, signal });
   expect([await sizeOf(store, V1), await sizeOf(store, V2)]).toEqual(["ReadQuorum", SECOND.length]);
   drives[3] = offline;
   expect(await sizeOf(store, V1)).toBe(FIRST.length);
-  await healDrives(store.pools, { deep: true, signal });
+  await healStore(store.pools, { deep: true, signal });
   expect(await unlike(store, ["k"])).toEqual([]);
   await store.hintStore.close();
 });

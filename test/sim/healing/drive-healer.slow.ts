@@ -11,10 +11,10 @@ import { sourceOf } from "#base/core/streams/byte-stream.ts";
 import { realClock } from "#base/sys/clock.ts";
 import { realRng } from "#base/sys/rng.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
-import { type HealProgress, healDrives } from "#store/heal/drives/drive-healer.ts";
 import { LOG_DEFAULTS } from "#store/storage/commit/drive-log.ts";
 import { clearRebuildFlag, hasRebuildFlag, setRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { healStore } from "../../support/heal-store.ts";
 import { IS_LONG } from "../../support/long-form.ts";
 import { seededRng, seedsToRun } from "../../support/seeded.ts";
 import { type SimulatedStore, simulatedStore } from "../simulated-store.ts";
@@ -153,11 +153,7 @@ test("a bucket wiped from one drive comes back as it was, shard for shard", asyn
   const before = census(paths[1] as string);
   rmSync(join(paths[1] as string, "bkt"), { recursive: true });
   rmSync(join(paths[1] as string, "nothing-in-it"), { recursive: true });
-  const seen: HealProgress[] = [];
-  const done = await healDrives(store, { deep: false, signal, onProgress: (p) => seen.push(p) });
-  expect(done).toMatchObject({ keys: 8, healed: 7, failed: 0, bucketsMade: 2 });
-  expect(done.bytes).toBeGreaterThan(1_500_000);
-  expect(seen.at(-1)).toEqual(done);
+  expect(await healStore(store, { deep: false })).toMatchObject({ objects: 7, healed: 11, damaged: 0, failed: 0 });
   await flushed();
   expect(census(paths[1] as string)).toEqual(before);
 });
@@ -170,8 +166,8 @@ test("a replaced, empty drive is found at startup and fully rebuilt, system obje
   rmSync(paths[0] as string, { recursive: true });
   const { store, replaced } = await open(paths);
   expect(replaced).toEqual([0]);
-  const done = await healDrives(store, { deep: false, signal });
-  expect(done).toMatchObject({ healed: 8, failed: 0, bucketsMade: 2 });
+  const done = await healStore(store, { deep: false, signal });
+  expect(done).toMatchObject({ healed: 12, damaged: 0, failed: 0 });
   await flushed();
   expect(paths.map(census)).toEqual(before);
   await open(paths);
@@ -185,11 +181,10 @@ test("a replaced, empty drive is found at startup and fully rebuilt, system obje
 test("a heal leaves intact keys alone, also when it verifies their data", async () => {
   const paths = freshDrives();
   const store = await filled(paths);
-  expect(await healDrives(store, { deep: true, signal })).toMatchObject({
+  expect(await healStore(store, { deep: true, signal })).toMatchObject({
     healed: 0,
     failed: 0,
-    bytes: 0,
-    bucketsMade: 0,
+    damaged: 0,
   });
 });
 
@@ -203,8 +198,8 @@ test("a flipped bit is found by a deep heal and repaired", async () => {
   const bytes = readFileSync(join(drive, shard));
   bytes[bytes.length - 5] = (bytes[bytes.length - 5] as number) ^ 4;
   writeFileSync(join(drive, shard), bytes);
-  expect(await healDrives(store, { deep: false, signal })).toMatchObject({ healed: 0 });
-  expect(await healDrives(store, { deep: true, signal })).toMatchObject({ healed: 1, failed: 0 });
+  expect(await healStore(store, { deep: false, signal })).toMatchObject({ healed: 0 });
+  expect(await healStore(store, { deep: true, signal })).toMatchObject({ healed: 1, failed: 0 });
   await flushed();
   expect(census(drive)).toEqual(before);
 });
@@ -214,7 +209,7 @@ test("a key is found that only drives outside a listing's quorum have", async ()
   const store = await filled(paths);
   // Drives 1 and 2 are those that a listing queries.
   for (const path of paths.slice(0, 2)) rmSync(join(path, "bkt", "big"), { recursive: true });
-  expect(await healDrives(store, { deep: false, signal })).toMatchObject({ healed: 1, failed: 0 });
+  expect(await healStore(store, { deep: false, signal })).toMatchObject({ healed: 1, failed: 0 });
   await flushed();
   expect(statSync(join(paths[0] as string, "bkt/big/xl.meta")).isFile()).toBe(true);
 });
@@ -227,14 +222,17 @@ test("a key with too few shards is counted as lost, and the others are healed", 
       if (entry.isDirectory()) rmSync(join(path, "bkt/big", entry.name), { recursive: true });
   }
   rmSync(join(paths[0] as string, "bkt/small"), { recursive: true });
-  expect(await healDrives(store, { deep: false, signal })).toMatchObject({ healed: 1, failed: 0, lost: 1 });
+  expect(await healStore(store, { deep: false, signal })).toMatchObject({
+    healed: 1,
+    failures: [expect.stringMatching(/^bkt.big: .*needs 2/)],
+  });
 });
 
 test("an aborted walk stops", async () => {
   const paths = freshDrives();
   const store = await filled(paths);
   const stop = new AbortController();
-  const healing = healDrives(store, {
+  const healing = healStore(store, {
     deep: false,
     signal: stop.signal,
     onProgress: () => stop.abort(new Error("stopped")),
@@ -253,10 +251,10 @@ test("an interrupted rebuild resumes after a restart, also a second time", async
     const { store, replaced } = await open(paths);
     expect(replaced).toEqual([2]);
     const stop = new AbortController();
-    const onProgress = ({ keys }: HealProgress): void => {
-      if (keys >= stopAfter && stopAfter < 4) stop.abort(new Error("stopped"));
+    const onProgress = ({ objects }: { objects: number }): void => {
+      if (objects >= stopAfter && stopAfter < 4) stop.abort(new Error("stopped"));
     };
-    const outcome = await healDrives(store, { deep: false, signal: stop.signal, keysAtOnce: 1, onProgress }).then(
+    const outcome = await healStore(store, { deep: false, signal: stop.signal, onProgress }).then(
       ({ failed }) => failed,
       (error: unknown) => (error as Error).message,
     );
@@ -276,7 +274,7 @@ test("a heal keeps a version that only a minority of the drives has", async () =
   for (const path of paths.slice(1)) rmSync(join(path, "bkt/versions"), { recursive: true });
   await flushed();
   const before = census(paths[0] as string);
-  expect(await healDrives(store, { deep: true, signal })).toMatchObject({ healed: 0 });
+  expect(await healStore(store, { deep: true, signal })).toMatchObject({ healed: 0 });
   await flushed();
   expect(census(paths[0] as string)).toEqual(before);
 });
@@ -292,7 +290,7 @@ test("an uploaded object of many parts and a random half of everything is rebuil
     const victims = [0, 1, 2, 3].sort(() => rng.next() - 0.5).slice(0, 2);
     for (const victim of victims) damageRandomly(paths[victim] as string, rng.next);
     const progress: number[] = [];
-    const done = await healDrives(store, { deep: true, signal, onProgress: ({ keys }) => progress.push(keys) });
+    const done = await healStore(store, { deep: true, signal, onProgress: ({ versions }) => progress.push(versions) });
     expect({ seed, failed: done.failed }).toEqual({ seed, failed: 0 });
     expect(progress.length).toBeGreaterThan(8);
     expect(progress).toEqual([...progress].sort((a, b) => a - b));

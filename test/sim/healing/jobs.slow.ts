@@ -6,7 +6,6 @@ import { Loops } from "#base/observe/loops.ts";
 import { Errno, Op, step } from "#base/sys/disk.ts";
 import { inspectKey } from "#store/erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
-import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import type { RebuildJob } from "#store/heal/drives/rebuild.ts";
 import type { HealJobs } from "#store/heal/heal-jobs.ts";
 import { type HealItem, healPath } from "#store/heal/heal-path.ts";
@@ -15,6 +14,7 @@ import type { Entry, Job } from "#store/jobs/job.ts";
 import { JobRunner } from "#store/jobs/runner.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { XlMeta } from "#store/storage/xl-meta/xl-meta.ts";
+import { healStore } from "../../support/heal-store.ts";
 import { IS_LONG } from "../../support/long-form.ts";
 import { quietLog, signal, upkeepOf } from "../managed-store.ts";
 import { getBytes, putBytes } from "../simulated-store.ts";
@@ -276,7 +276,7 @@ test.each(["bucket", "bucket/a", "bucket/a/k"])(
 
     const fault = { ops: [Op.readdir], effect: Errno.EMFILE, times: 1 };
     for (const root of ["/d1", "/d2", "/d3", "/d4"]) at.disk.fail({ ...fault, prefix: `${root}/${folder}` });
-    expect(await at.run(healDrives(at.store.pools, { deep: false, signal }))).toMatchObject({ failed: 1 });
+    expect(await at.run(healStore(at.store.pools, { deep: false, signal }))).toMatchObject({ failed: 1 });
   },
 );
 

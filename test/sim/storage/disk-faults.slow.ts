@@ -10,8 +10,8 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { OperatingError } from "#base/core/errors.ts";
 import { Errno } from "#base/sys/disk.ts";
-import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import { repairLog } from "#store/storage/repair/repair-log.ts";
+import { healStore } from "../../support/heal-store.ts";
 import { IS_LONG } from "../../support/long-form.ts";
 import { SimulatedClock, seededRng, seedsToRun, timed } from "../../support/seeded.ts";
 import { FILE_FAULTS, injectFault, ownFiles } from "../file-faults.ts";
@@ -186,7 +186,7 @@ async function recover(history: History, disk: SimulatedDisk): Promise<{ lost: s
   // With half of the drives under rebuild, nobody can confirm that a key is absent, so a read may fail until then.
   const lost = await finish(clock, history.lost(store, 2 * store.set.rebuilding.size >= store.set.size));
   if (store.set.rebuilding.size > 0) {
-    await finish(clock, healDrives(store.pools, { deep: true, signal: NO_SIGNAL }));
+    await finish(clock, healStore(store.pools, { deep: true, signal: NO_SIGNAL }));
     await store.kept.markRebuilt();
     lost.push(...(await finish(clock, history.lost(store))));
     expect(store.kept.withLostWrites).toEqual([]);

@@ -5,9 +5,9 @@
 import { expect, test } from "bun:test";
 import type { Clock } from "#base/sys/clock.ts";
 import { Errno, step } from "#base/sys/disk.ts";
-import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import { encodeKey } from "#store/storage/drive/key-path.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
+import { healStore } from "../../support/heal-store.ts";
 import { SimulatedClock } from "../../support/seeded.ts";
 import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
 import { MemoryTables } from "../memory-tables.ts";
@@ -67,9 +67,9 @@ test("an empty drive gets escaped keys, and they leave nothing behind when their
   await flush(store);
   await disk.run([step.removeTree("/d2/bucket"), step.removeTree("/d2/.minio.sys/buckets/bucket")]);
   expect((await unlike(store, PATHS)).sort()).toEqual([...PATHS].sort());
-  const { healed, failed } = await healDrives(store.pools, { deep: false, signal });
+  const { healed, failed } = await healStore(store.pools, { deep: false, signal });
   expect({ healed, failed, differing: await unlike(store, PATHS) }).toEqual({
-    healed: KEYS.length,
+    healed: KEYS.length + 1, // and the bucket
     failed: 0,
     differing: [],
   });

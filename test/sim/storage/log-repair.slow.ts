@@ -8,10 +8,10 @@ import { loadCodec } from "#base/codec/native.ts";
 import { Errno } from "#base/sys/disk.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { healKey } from "#store/erasure/repair/heal-version.ts";
-import { healDrives } from "#store/heal/drives/drive-healer.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { clearRebuildFlag, hasRebuildFlag, setRebuildFlag } from "#store/storage/repair/rebuild-flag.ts";
 import { repairLog } from "#store/storage/repair/repair-log.ts";
+import { healStore } from "../../support/heal-store.ts";
 import { IS_LONG } from "../../support/long-form.ts";
 import { SimulatedClock, seededRng, seedsToRun } from "../../support/seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
@@ -74,12 +74,7 @@ function hurt(disk: SimulatedDisk, drive: string, rng: Rng): void {
 }
 
 async function rebuilt(store: SimulatedStore, disk: SimulatedDisk): Promise<void> {
-  const failures: string[] = [];
-  await healDrives(store.pools, {
-    deep: true,
-    signal: NO_SIGNAL,
-    onFailure: (bucket, path, error) => failures.push(`${bucket}/${path}: ${String(error)}`),
-  });
+  const { failures } = await healStore(store.pools, { deep: true });
   expect(failures).toEqual([]);
   for (const root of DRIVES) await clearRebuildFlag(disk, root);
   store.set.rebuilding.clear();
@@ -166,7 +161,7 @@ test("a drive with an unreadable xl.meta does not confirm that a drive with a ga
   const offline = drives[3] as Drive;
   drives[3] = null;
   store.set.rebuilding.add(0);
-  await healDrives(store.pools, { deep: true, signal: NO_SIGNAL });
+  await healStore(store.pools, { deep: true, signal: NO_SIGNAL });
   drives[3] = offline;
   const version = await store.pools.readVersion("bucket", "k", first);
   expect(version?.sizeBytes).toBe(bytesOf(1, 1).length);

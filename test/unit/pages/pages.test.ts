@@ -89,7 +89,7 @@ test("commands and settings that the pages name exist", () => {
       );
       if (words[0] === "client") continue;
 
-      const command = parseCommandLine(words, {});
+      const command = parseCommandLine(words, { MC_HOST_prod: "http://prod:9000" });
       if (command.name === "error") wrong.push(`${path}: sherd ${typed}: ${command.message}`);
     }
   }

@@ -6,23 +6,34 @@
 
 import { delayAfter } from "#base/core/backoff.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
+import { bucketDirectoryTime } from "#store/erasure/pools/bucket-directories.ts";
+import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { isOnline } from "#store/erasure/set/quorum.ts";
 import { JOB_BACKOFF } from "#store/jobs/failed-keys.ts";
 import type { Entry, Job, Pass } from "#store/jobs/job.ts";
 import type { JobKind } from "#store/jobs/runner.ts";
 import { hasPassed, type JobStatus } from "#store/jobs/status.ts";
+import { walkKeys } from "#store/jobs/walk-keys.ts";
+import type { ObjectPath } from "#store/storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "#store/storage/drive/paths.ts";
 import { REBUILD_ID_NOTE } from "#store/storage/repair/rebuild-flag.ts";
 import type { DriveSlot } from "#store/storage/slot/drive-slot.ts";
+import type { HealStore } from "../heal-path.ts";
 import { type HealWork, NO_WORK } from "../heal-work.ts";
-import { DriveHeal, type DriveHealDeps, HealProgress, RebuildLog } from "./drive-healer.ts";
+import { type RepairDeps, type Repaired, repairKey } from "../repair-key.ts";
 import type { ManagedSet } from "./managed-set.ts";
+import { HealProgress, RebuildLog } from "./rebuild-log.ts";
 
 /** Not throttled: redundancy takes priority over latency. */
 export const REBUILD: JobKind = { name: "rebuild", scope: "node", pollMs: 60_000, speed: null };
 
 /** A small key spends most of its heal waiting for fsyncs, which concurrent keys share. */
 const KEYS_AT_ONCE = 12;
+const READ_AHEAD = 32;
+
+export interface RebuildDeps extends RepairDeps {
+  readonly store: Pick<HealStore, "listBuckets">;
+}
 
 /** A drive that is being filled. */
 interface Target {
@@ -34,7 +45,10 @@ interface Target {
   readonly id: string;
 }
 
-export class RebuildJob extends DriveHeal implements Job {
+export class RebuildJob implements Job {
+  readonly concurrency = KEYS_AT_ONCE;
+  readonly set: ErasureSet;
+  progress = new HealProgress();
   /** Walks that were repeated because more keys failed than can be listed. */
   repeats = 0;
   private targets: readonly Target[] = [];
@@ -47,9 +61,9 @@ export class RebuildJob extends DriveHeal implements Job {
 
   constructor(
     private readonly managed: ManagedSet,
-    deps: DriveHealDeps,
+    private readonly deps: RebuildDeps,
   ) {
-    super(managed.set, { ...deps, deep: false }, KEYS_AT_ONCE);
+    this.set = managed.set;
   }
 
   get isActive(): boolean {
@@ -90,8 +104,14 @@ export class RebuildJob extends DriveHeal implements Job {
     this.doneBefore = status.keys;
   }
 
-  override async *entries(pass: Pass): AsyncGenerator<Entry> {
-    for await (const entry of super.entries(pass)) {
+  async *entries(pass: Pass): AsyncGenerator<Entry> {
+    // A set that has lost most drives has lost its buckets too. Any set may be asked which buckets exist, so the lost
+    // set must get the buckets from another set.
+    if (this.set.trusted.size > 0) {
+      for (const { name } of await this.deps.store.listBuckets()) await this.makeBucket(name);
+    }
+
+    for await (const entry of walkKeys(this.set, pass, { buckets: true, readAhead: READ_AHEAD })) {
       this.requireTargets();
       this.progress.failed = pass.status.failed.length + pass.status.dropped;
       this.lines?.progress(this.progress);
@@ -99,13 +119,12 @@ export class RebuildJob extends DriveHeal implements Job {
     }
   }
 
-  override async visit(entry: Entry): Promise<void> {
-    const { key } = entry;
-    if (key.path === "") return await super.visit(entry);
+  async visit({ key }: Entry): Promise<void> {
+    if (key.path === "") return await this.healBucket(key.bucket);
     if (key.bucket === SYSTEM_BUCKET) this.documents++;
 
     const errorCount = this.errorCount;
-    const { lacking, isUndecided } = await this.heal(key, true);
+    const { lacking, isUndecided } = await this.heal(key);
     // A heal skips an unresponsive drive without reporting an error.
     if (this.errorCount !== errorCount) throw new Error("a call to the drive under rebuild failed");
     if (isUndecided) {
@@ -136,8 +155,36 @@ export class RebuildJob extends DriveHeal implements Job {
     this.repeats = 0;
   }
 
-  protected override needsBuckets(position: number): boolean {
-    return this.targets.some((target) => target.position === position);
+  private async heal(key: ObjectPath): Promise<Repaired> {
+    const { progress } = this;
+    try {
+      const repaired = await repairKey(this.set, key, this.deps, { deep: false, isRebuild: true });
+      if (repaired.healed.length > 0) progress.healed++;
+      if (repaired.lost.length > 0) progress.lost++;
+      progress.bytes += repaired.bytes;
+      return repaired;
+    } finally {
+      progress.keys++;
+      progress.bucket = key.bucket;
+      progress.key = key.path;
+    }
+  }
+
+  private async healBucket(bucket: string): Promise<void> {
+    // Check that the bucket still exists. Race: (1) the walk lists the bucket; (2) a client deletes it; (3) the drives
+    // refuse to re-create it, so the entry is retried; (4) after a restart they have forgotten the delete. Without this
+    // check, the rebuild would never end before that restart, and would then bring the bucket back.
+    if ((await bucketDirectoryTime([this.set], bucket)) !== null) await this.makeBucket(bucket);
+  }
+
+  private async makeBucket(bucket: string): Promise<void> {
+    const outcomes = await this.set.each((drive) => drive.makeBucket(bucket));
+    this.progress.bucketsMade += outcomes.filter(({ ok }) => ok).length;
+
+    for (const [position, made] of outcomes.entries()) {
+      const isTarget = this.targets.some((target) => target.position === position);
+      if (isTarget && !made.ok && made.error.code !== "Exists") throw made.error;
+    }
   }
 
   private newLines(): RebuildLog {
