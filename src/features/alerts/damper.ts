@@ -16,7 +16,7 @@ const HEALING_FACTOR = 10;
 /** What a receiver has been told last, or is about to be told. */
 export interface Announced {
   readonly state: StoreState;
-  /** When the state last became better, in ms since 1970. 0 if it never has. */
+  /** When the state last became better or a kind of problem ended, in ms since 1970. 0 if it never has. */
   readonly recoveredMs: number;
   readonly relapses: number;
   /** The kinds of problems, as in HealthVerdict. */
@@ -41,6 +41,8 @@ export class Damper {
   private readonly causes = new Map<string, { badMs: number; goodMs: number }>();
   /** For how long the state has been better than the announced one. Catching up only interrupts the count. */
   private betterMs = 0;
+  /** For how long each announced kind of problem has been absent without a break. */
+  private absentMs = new Map<string, number>();
   /** For how long the store has been catching up, with nothing else wrong. */
   private healingMs = 0;
 
@@ -54,31 +56,44 @@ export class Damper {
     const causes = causesOf(verdict);
     const isHealing = state === "degraded" && causes.size === 0;
 
-    // Without a quorum some problems cannot be seen, which does not mean that they are solved.
-    const known = announced.kinds;
-    const isBlind = state === "no-read" || state === "no-write";
-    const remaining = known.filter((kind) => isBlind || kinds.includes(kind));
-    const added = kinds.filter((kind) => !known.includes(kind));
-    const isBetter = change < 0 || (change === 0 && remaining.length < known.length);
-
+    const added = kinds.filter((kind) => !announced.kinds.includes(kind));
     const longestBadMs = this.tally(new Set(change > 0 ? [...causes, ...added] : added), spanMs);
     this.healingMs = isHealing ? this.healingMs + spanMs : 0;
-    if (isBetter) this.betterMs += spanMs;
+    if (change < 0) this.betterMs += spanMs;
     else if (!isHealing) this.betterMs = 0;
+
+    // Without a quorum some problems cannot be seen, which does not mean that they are solved.
+    const isBlind = state === "no-read" || state === "no-write";
+    const absent = isBlind ? [] : announced.kinds.filter((kind) => !kinds.includes(kind));
+    // A drive that has returned and catches up needs no alert before the all-clear, unless that takes long.
+    const isCatchingUp = isHealing && kinds.length === 0;
+    this.countAbsent(absent, isCatchingUp ? spanMs / HEALING_FACTOR : spanMs);
+
+    // A kind stays announced until it has been absent for `calmMs`. Otherwise two drives that fail in turn would each
+    // be news every time.
+    const calmMs = Math.min(RELAPSE_MS, this.delayMs * RELAPSE_FACTOR ** announced.relapses);
+    const remaining = announced.kinds.filter((kind) => (this.absentMs.get(kind) ?? 0) <= calmMs);
 
     // The first sample shows only that the state has begun, so it takes more than the delay.
     if (longestBadMs > this.delayMs || (change > 0 && this.healingMs > HEALING_FACTOR * this.delayMs)) {
       this.causes.clear();
       const relapses = relapsesAfter(announced, nowMs);
-      return { state, recoveredMs: announced.recoveredMs, relapses, kinds: [...remaining, ...added] };
+      const recoveredMs = remaining.length < announced.kinds.length ? nowMs : announced.recoveredMs;
+      return { state, recoveredMs, relapses, kinds: [...remaining, ...added] };
     }
 
-    const calmMs = Math.min(RELAPSE_MS, this.delayMs * RELAPSE_FACTOR ** announced.relapses);
-    if (isBetter && this.betterMs > calmMs) {
+    const recovery = { state, recoveredMs: nowMs, relapses: announced.relapses };
+    if (change < 0 && this.betterMs > calmMs) {
       this.betterMs = 0;
-      return { state, recoveredMs: nowMs, relapses: announced.relapses, kinds: [...remaining, ...added] };
+      return { ...recovery, kinds: [...announced.kinds.filter((kind) => !absent.includes(kind)), ...added] };
     }
+    if (change === 0 && remaining.length < announced.kinds.length)
+      return { ...recovery, kinds: [...remaining, ...added] };
     return null;
+  }
+
+  private countAbsent(kinds: readonly string[], spanMs: number): void {
+    this.absentMs = new Map(kinds.map((kind) => [kind, (this.absentMs.get(kind) ?? 0) + spanMs]));
   }
 
   /** Returns the longest time in trouble among the present causes. */

@@ -8,10 +8,12 @@ import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "#base/core/peers.ts";
 import { RpcTopic } from "#base/core/rpc-topic.ts";
 import type { Log } from "#base/observe/log.ts";
+import type { Finding } from "#base/observe/status/status-summary.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import type { JobTable } from "#store/jobs/job-table.ts";
 import type { TaskRunner } from "#store/jobs/task-runner.ts";
 import { BucketsWithRules } from "./buckets-with-rules.ts";
+import { lifecycleFindings } from "./findings.ts";
 import { KeyActions } from "./key-actions.ts";
 import { LIFECYCLE, LifecycleJob } from "./lifecycle-job.ts";
 import type { LifecycleFacts } from "./metrics.ts";
@@ -38,8 +40,13 @@ export class Lifecycle {
   private readonly runner: TaskRunner;
   private readonly actions: KeyActions;
   private readonly recent: RecentKeys;
+  private readonly objects: ObjectContext;
+  private readonly openedMs: number;
 
   constructor({ objects, store, jobs, log, recentKeyBytes }: LifecycleDeps) {
+    this.objects = objects;
+    this.openedMs = objects.clock.elapsedMs();
+
     const { peers } = store;
     const applyLogs = (): Record<string, never> => {
       for (const drive of store.drives()) drive.applyWhenIdle();
@@ -73,5 +80,15 @@ export class Lifecycle {
       last !== null && this.runner.owns(bucket) ? [{ bucket, ...last }] : [],
     );
     return { ...this.actions.totals, queued: this.recent.queue.length, buckets };
+  }
+
+  findings(): Finding[] {
+    const { job, runner, objects } = this;
+    return lifecycleFindings({
+      buckets: [...job.states].flatMap(([bucket, state]) => (runner.owns(bucket) ? [state] : [])),
+      failedAttempts: runner.failedAttempts,
+      nowMs: objects.time.nowMs(),
+      uptimeMs: objects.clock.elapsedMs() - this.openedMs,
+    });
   }
 }

@@ -36,6 +36,8 @@ export interface DriveReport {
   readonly offlineAgoMs: number | null;
   /** The node does not know what the drive has missed until it has compared the set's drives. */
   readonly needsComparison: boolean;
+  /** The only reason for that comparison is that MinIO has used the drive. */
+  readonly isTakenOver: boolean;
   /** Reported only by the drive's own node. */
   readonly needsRebuild: boolean;
   /** The node compares drives now, or makes its first attempt to rebuild them. */
@@ -76,6 +78,7 @@ const DRIVE = z.object({
   oldestHintMs: z.number(),
   offlineAgoMs: z.number().nullable(),
   needsComparison: z.boolean(),
+  isTakenOver: z.boolean(),
   needsRebuild: z.boolean(),
   isBusy: z.boolean(),
   work: z.object({
@@ -212,7 +215,7 @@ export class HealReports {
     const rebuild = jobs.rebuild.on(set);
     const isRebuilding = rebuild?.isRunning === true && rebuild.job.repeats === 0;
 
-    return listed.map(({ position, keys, oldestMs, offlineMs, isIncomplete }) => {
+    return listed.map(({ position, keys, oldestMs, offlineMs, isIncomplete, isTakenOver }) => {
       const drive = set.drives[position] ?? null;
       const needsRebuild = awaitsRebuild(position);
       return {
@@ -223,6 +226,7 @@ export class HealReports {
         oldestHintMs: oldestMs === null ? 0 : clock.nowMs() - oldestMs,
         offlineAgoMs: offlineMs === null ? null : clock.nowMs() - offlineMs,
         needsComparison: isIncomplete,
+        isTakenOver,
         needsRebuild,
         isBusy: needsRebuild ? isRebuilding : isIncomplete && jobs.comparison.on(set)?.isRunning === true,
         work: (needsRebuild ? rebuild?.job.work : jobs.replay.on(set)?.job.workOn(drive)) ?? NO_WORK,

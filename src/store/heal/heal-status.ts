@@ -2,13 +2,17 @@
  * The state of healing in the whole store, from all nodes' reports and the drives' key indexes. Every node returns the
  * same result. Source: docs/reference/admin.md §3.6.
  */
+import type { StatusFacts } from "#base/observe/status/status-summary.ts";
 import { bucketNames, bucketUsage, SUMMED_AT_ONCE, totalUsage } from "#store/erasure/list/bucket-usage.ts";
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { pollDrives } from "#store/erasure/set/query-drives.ts";
 import { isOnline } from "#store/erasure/set/quorum.ts";
-import { type DriveReport, type HealReports, isBehind } from "./heal-report.ts";
+import { type DriveReport, type HealReports, type HealSurvey, isBehind } from "./heal-report.ts";
 import { type HealWork, NO_WORK, secondsFor } from "./heal-work.ts";
+
+/** On a busy store the slowest drive sometimes misses a write. It gets this long to catch up. */
+const CATCH_UP_MS = 30_000;
 
 /** An online drive that is being brought up to date. */
 export interface HealingDrive extends HealWork {
@@ -35,6 +39,8 @@ export interface HealStatus {
    * yet.
    */
   readonly secondsLeft: number | null;
+  /** The work that is left, if no fault has caused any of it. */
+  readonly routineWork: StatusFacts["routineWork"];
 }
 
 interface Contents {
@@ -75,7 +81,30 @@ export async function healStatus(pools: Pools, reports: HealReports): Promise<He
     drives,
     belowFull: counts.reduce((sum, count) => (sum === null || count === null ? null : sum + count)),
     secondsLeft: isAllOnline ? longest(drives.map(({ secondsLeft }) => secondsLeft)) : null,
+    routineWork: isAllOnline
+      ? routineWorkOf(
+          survey,
+          sets.flatMap(({ behind }) => behind),
+        )
+      : undefined,
   };
+}
+
+/**
+ * Names the work that is left, unless there is none or it may be due to a fault. Damage, an outage and a crash are
+ * faults from the first second, because an operator who waits for `safe` may take out the next drive.
+ */
+export function routineWorkOf({ own, others }: HealSurvey, behind: readonly DriveReport[]): HealStatus["routineWork"] {
+  const reports = [own, ...others.map(({ report }) => report)];
+  if (behind.length === 0 || reports.some((report) => report === null || report.damaged > 0)) return undefined;
+
+  const isRoutine = (drive: DriveReport): boolean => {
+    if (drive.needsRebuild || (drive.needsComparison && !drive.isTakenOver)) return false;
+    return drive.offlineAgoMs === null && drive.oldestHintMs < CATCH_UP_MS;
+  };
+  if (!behind.every(isRoutine)) return undefined;
+
+  return behind.some(({ needsComparison }) => needsComparison) ? "takeover" : "recent-writes";
 }
 
 /** A single drive is also compared after a crash or a takeover, but has no other drive to lag behind. */

@@ -43,7 +43,9 @@ export class ScrubJob implements Job {
   readonly visitWeight: number;
   /** Since the start of the process. */
   readonly totals = { objects: 0, bytes: 0, damaged: 0, rounds: 0 };
-  private readonly periodMs: number;
+  /** By endpoint: when damage was last found on the drive, on the monotonic clock. */
+  readonly damagedMs = new Map<string, number>();
+  readonly periodMs: number;
 
   constructor(
     readonly set: ErasureSet,
@@ -108,8 +110,9 @@ export class ScrubJob implements Job {
 
     this.totals.damaged++;
     pass.status.found++;
-    const drives = damaged.map((position) => this.set.drives[position]?.endpoint).join(" ");
-    this.deps.log.warn("scrub found damage", { bucket: key.bucket, key: key.path, drives });
+    const drives = damaged.flatMap((position) => this.set.drives[position]?.endpoint ?? []);
+    for (const endpoint of drives) this.damagedMs.set(endpoint, this.set.clock.elapsedMs());
+    this.deps.log.warn("scrub found damage", { bucket: key.bucket, key: key.path, drives: drives.join(" ") });
   }
 
   /** Whether a hint explains what the drive lacks, as after a write while its node was starting. */

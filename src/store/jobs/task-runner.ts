@@ -104,6 +104,12 @@ export class TaskRunner implements TaskShare {
     return this.running.values().some(({ task }) => task.bucket === bucket);
   }
 
+  /** The most failures in a row of any task that this node still has to run. */
+  get failedAttempts(): number {
+    const own = this.failures.values().filter(({ task }) => this.owns(task.bucket));
+    return own.reduce((most, { attempts }) => Math.max(most, attempts), 0);
+  }
+
   /** One row for each set, about the tasks under its lease. */
   facts(): JobFacts[] {
     const failuresBySet = Map.groupBy(this.failures.values(), ({ task }) => this.setOf(task.bucket));

@@ -40,6 +40,7 @@ import { resizeCommand, startResize } from "#store/erasure/move/resize-changes.t
 import type { Pools } from "#store/erasure/pools/pools.ts";
 import { StoreSpace } from "#store/erasure/pools/set-space.ts";
 import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
+import { setHealth } from "#store/erasure/set/health.ts";
 import { bucketsOfSet } from "#store/jobs/set-buckets.ts";
 import { hasPassed, type JobStatus } from "#store/jobs/status.ts";
 import { decodeKey } from "#store/storage/drive/key-path.ts";
@@ -400,7 +401,7 @@ export class PoolMoves {
     const records = statuses.map((status) => recordIn(status, id));
     const fresh = records.filter(({ measuredMs }) => !hasPassed(RATE_FRESH_MS, measuredMs, nowMs));
     const failures = statuses.flatMap(({ failed }) => failed);
-    const offline = loaded.indexOf(null);
+    const offline = sets.find((set, i) => loaded[i] === null || !isWritable(set)) ?? this.offlineTargetOf(pool);
     const at = statuses.find(({ bucket }) => bucket !== "");
 
     const isIdle = ({ idlePasses, idleSinceMs }: MoveRecord): boolean =>
@@ -426,10 +427,28 @@ export class PoolMoves {
       failures: failures
         .slice(0, NAMED_MAX)
         .map(({ bucket, path, message }) => ({ bucket, key: decodeKey(path), message })),
-      isStuck: waitsForOperator || hasOnlyFailures || staysPaused,
-      obstacle: offline >= 0 ? `set ${offline + 1} has too few drives online` : obstacle,
+      isStuck: waitsForOperator || hasOnlyFailures || staysPaused || offline !== undefined,
+      awaitsSet: offline !== undefined,
+      obstacle: offline === undefined ? obstacle : offlineText(offline, pool),
     };
   }
+
+  /** Returns a set that takes no writes, if each pool that could take the objects of `source` has one. */
+  private offlineTargetOf(source: Pool): ErasureSet | undefined {
+    const { layout } = this.deps.pools;
+    const targets = this.poolsInUse.filter((pool) => pool !== source && layout.stateOf(pool) === "open");
+    const offline = targets.map(({ sets }) => sets.find((set) => !isWritable(set)));
+    return offline.includes(undefined) ? undefined : offline[0];
+  }
+}
+
+function isWritable(set: ErasureSet): boolean {
+  return setHealth(set).writable;
+}
+
+function offlineText(set: ErasureSet, source: Pool): string {
+  const ofPool = source.sets.includes(set) ? "" : ` of pool ${set.poolIndex + 1}`;
+  return `set ${set.setIndex + 1}${ofPool} has too few drives online`;
 }
 
 function deleteBytesFor(held: ReadonlyMap<Pool, Holding>, targets: readonly Pool[], space: StoreSpace): number | null {

@@ -54,9 +54,9 @@ export class Resizer {
 
   /** Returns the state of the resize. `all` is the result of `PoolMoves.status`. */
   facts(all: readonly PoolMoveFacts[]): ResizeFacts {
-    const { wanted, pools } = this.deps;
+    const { wanted, pools, clock } = this.deps;
     const sources = pools.options.pools.flatMap(({ id }, i) => (wanted.sources.includes(id) ? (all[i] ?? []) : []));
-    return resizeFacts(wanted, sources, this.waitsFor);
+    return resizeFacts(wanted, sources, this.waitsFor, clock.elapsedMs() - this.sinceMs);
   }
 
   start(): void {

@@ -6,7 +6,9 @@ export function runningMoves(pool: PoolMoveFacts): StatusFacts["moves"] {
   return (["drain", "rebalance"] as const).flatMap((kind) => {
     const move = pool[kind];
     if (move?.outcome !== "running") return [];
-    const { bytes, bytesLeft, bytesPerSecond, secondsLeft } = move;
-    return [{ pool: pool.index, kind, bytes, bytesLeft, bytesPerSecond, secondsLeft, isStuck: move.isStuck }];
+    const { bytes, bytesLeft, bytesPerSecond, secondsLeft, isStuck } = move;
+    // Other obstacles may name a key, which not everybody who sees the status may list.
+    const obstacle = move.awaitsSet === true ? move.obstacle : undefined;
+    return [{ pool: pool.index, kind, bytes, bytesLeft, bytesPerSecond, secondsLeft, isStuck, obstacle }];
   });
 }

@@ -46,6 +46,15 @@ async function pretendMonthsOfUse(page: Page): Promise<void> {
   });
 }
 
+test("indexing after a takeover is shown with its progress", async () => {
+  const page = await web.open("/health");
+  const indexing = [{ endpoint: "./d1", keys: 12_300, keysPerSecond: 310 }];
+  await replaceResponse<StatusSummary>(page, "sherd/summary", (real) => ({ ...real, indexing }));
+
+  await page.reload();
+  await page.getByText("1 drive, 12,300 keys so far, 310 keys/s").waitFor();
+});
+
 test("the health state is visible without a click, and one click shows which drive to replace", async () => {
   await web.s3("PUT", "/photos");
   for (let i = 0; i < 20; i++) await web.s3("PUT", `/photos/${i}.jpg`, { body: "picture" });

@@ -28,3 +28,9 @@ export function makePair(folder: string, commonName: string, names: string): voi
   ]);
   expect(made.exitCode).toBe(0);
 }
+
+/** Signs the certificate in `folder` again, so that it expires at once. */
+export function expirePair(folder: string): void {
+  const command = "openssl x509 -in public.crt -signkey private.key -days 0 -out public.crt".split(" ");
+  expect(Bun.spawnSync(command, { cwd: folder }).exitCode).toBe(0);
+}

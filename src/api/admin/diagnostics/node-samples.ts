@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "#base/core/peers.ts";
 import { RpcTopic } from "#base/core/rpc-topic.ts";
-import { DISK, FINDING, QUEUE_KIND } from "#base/observe/status/status-summary.ts";
+import { DISK, FINDING, INDEX_BUILD, QUEUE_KIND } from "#base/observe/status/status-summary.ts";
 import type { Clock } from "#base/sys/clock.ts";
 
 const count = z.number();
@@ -34,6 +34,7 @@ const PARTS = {
   ),
   stuckLoops: z.array(z.object({ name: text, forMs: count, failure: text.nullable() })),
   findings: z.array(FINDING),
+  indexing: z.array(INDEX_BUILD),
   drives: z.array(z.object({ driveId: text, iostats: COUNTERS.nullable() })),
   net: z.object({ name: text, counters: COUNTERS }).nullable(),
   scanner: z.object({
@@ -95,6 +96,7 @@ function merged(a: NodeSample | null = null, b: NodeSample | null = null): NodeS
     stuckQueues: a.stuckQueues?.concat(b.stuckQueues ?? []),
     stuckLoops: a.stuckLoops?.concat(b.stuckLoops ?? []),
     findings: a.findings?.concat(b.findings ?? []),
+    indexing: a.indexing?.concat(b.indexing ?? []),
     drives: a.drives?.concat(b.drives ?? []),
   };
 }

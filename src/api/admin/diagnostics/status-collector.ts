@@ -134,7 +134,11 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
   const faults = new Map(reported.map((fault) => [fault.driveId, fault]));
   const drives = sets.map((set) => troubledDrives(sources, set, { spaces: space.fileSystemsOf(set), heal, faults }));
   const physical = physicalDrives(pools, nodes);
-  const troubled = onePerDrive(physical, new Map(sets.map((set, i) => [set, drives[i] ?? []])));
+  const routineWork = heal?.routineWork;
+  // A drive that catches up as a matter of routine is in order, but it still lowers the tolerance of its set.
+  const troubled = onePerDrive(physical, new Map(sets.map((set, i) => [set, drives[i] ?? []]))).filter(
+    ({ state }) => state !== "catching-up" || routineWork === undefined,
+  );
 
   const others = nodes?.others() ?? [];
   const offline = others.filter(({ name, isConnected }) => !isConnected && heal?.silentNodes.includes(name) !== false);
@@ -159,6 +163,8 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
     ),
     belowFullRedundancy: heal?.belowFull ?? null,
     secondsLeft: heal?.secondsLeft ?? null,
+    routineWork,
+    indexing: [...sampled.values()].flatMap((sample) => sample?.indexing ?? []).sort((a, b) => a.keys - b.keys),
     lostVersions: sum(lost, (records) => records?.names.length ?? 0),
     usedBytes: usable.totalBytes - usable.freeBytes,
     usableBytes: usable.totalBytes,
@@ -182,7 +188,8 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
  */
 async function measureDrives({ pools, samples, endpoint }: StatusSources) {
   const space = await StoreSpace.measure(pools);
-  return { space, sampled: await samples.collect(endpoint, ["faults", "stuckQueues", "stuckLoops", "findings"]) };
+  const sampled = await samples.collect(endpoint, ["faults", "stuckQueues", "stuckLoops", "findings", "indexing"]);
+  return { space, sampled };
 }
 
 function unlessNoQuorum<T>(work: Promise<T>): Promise<T | null> {

@@ -100,7 +100,8 @@ class Session {
       lastResponseMs = clock.elapsedMs();
 
       const moves = indices.flatMap((index) => status.pools[index]?.[kind] ?? []);
-      if (moves.every(({ outcome, isStuck }) => outcome !== "running" || isStuck)) {
+      // A set may be offline only for the restart of a node, so the command keeps waiting for it.
+      if (moves.every(({ outcome, isStuck, awaitsSet }) => outcome !== "running" || (isStuck && !awaitsSet))) {
         progress.end();
         this.show(status);
         return moves.every(({ outcome }) => outcome === "complete") ? 0 : 1;

@@ -8,6 +8,7 @@ import { buildName, versionsText } from "#base/core/build.ts";
 import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
 import { durationText } from "#base/observe/progress.ts";
+import { indexingText } from "#base/observe/status/indexing-text.ts";
 import { levelLine } from "#base/observe/status/level-facts.ts";
 import { resizeLines } from "#base/observe/status/resize-facts.ts";
 import { STATUS_SUMMARY, type StatusSummary, type StoreState } from "#base/observe/status/status-summary.ts";
@@ -93,6 +94,7 @@ export function statusText(summary: StatusSummary): string {
     ["Drives", [`${online} of ${all} online, in ${counted(sets.length, "set")}`]],
     ["May fail", [...toleranceLines(sets), ...diskToleranceLines(sets)]],
     ["Space", spaceLines(summary)],
+    ["Indexing", [indexingText(summary.indexing) ?? []].flat()],
     ["Healing", healingLines(summary)],
     ["Resize", summary.resize === undefined ? [] : resizeLines(summary.resize)],
     ["Pools", summary.moves.map(moveLine)],

@@ -2,8 +2,12 @@
 
 import type { Finding } from "#base/observe/status/status-summary.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
+import { KmsWatch } from "#domain/kms/kms-watch.ts";
+import { scrubFindings } from "#store/heal/scrub-findings.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import type { BuiltNode } from "../assembly/build-node.ts";
+import { certificateFindings } from "../facilities/certificate-findings.ts";
+import { isFirstProcess } from "../runtime/runtime.ts";
 
 export function findingsOf(node: BuiltNode, iam: IamStore): Finding[] {
   return [
@@ -16,7 +20,26 @@ export function findingsOf(node: BuiltNode, iam: IamStore): Finding[] {
     ...unreadableKeys(node),
     ...node.clockAlarm.findings(),
     ...sealedIdentities(iam),
+    ...certificateFindings(node.facilities.certificates?.pairs ?? [], node.endpoint, node.clock.nowMs()),
+    ...scrubs(node),
   ];
+}
+
+/** Starts to watch the KMS server, in one process of the node. Returns null in the others, and without a server. */
+export function watchKms({ facilities, endpoint, loops, serving, stops }: BuiltNode): KmsWatch | null {
+  const { kms, runtime } = facilities;
+  if (kms === null || kms.kind === "builtin" || !isFirstProcess(runtime)) return null;
+
+  const watch = new KmsWatch(kms, endpoint, loops);
+  serving.listen(() => watch.loop.start());
+  stops.add("jobs", () => watch.loop.stop());
+  return watch;
+}
+
+function scrubs({ maintenance, pools }: BuiltNode): Finding[] {
+  const loops = maintenance.healJobs.scrub?.loops ?? [];
+  // A drained pool has no more passes.
+  return loops.filter(({ job }) => pools.activeSets.includes(job.set)).flatMap(scrubFindings);
 }
 
 function readOnly({ options }: BuiltNode): Finding[] {

@@ -40,6 +40,7 @@ function samplersOf({ options, facilities, store, maintenance, queues, clock }: 
     details: () => slots.map(detailSample),
     stuckQueues: () => queues.facts().filter(isStuck),
     stuckLoops: () => store.loops.facts().flatMap(({ stuck }) => stuck),
+    indexing: () => store.drives().flatMap(({ endpoint, indexProgress: at }) => (at ? [{ endpoint, ...at }] : [])),
     async drives() {
       const diskstats = await readProcFile(native, "/proc/diskstats");
       return slots.map(({ guard, device }) => ({ driveId: guard.id, iostats: deviceCounters(diskstats, device) }));

@@ -23,7 +23,7 @@ import type { SiteReplication } from "#features/sites/site-replication.ts";
 import { openTiers } from "#features/tiers/open.ts";
 import type { Tiers } from "#features/tiers/tiers.ts";
 import type { BuiltNode } from "../assembly/build-node.ts";
-import { findingsOf } from "../diagnostics/findings.ts";
+import { findingsOf, watchKms } from "../diagnostics/findings.ts";
 import { openStatus } from "../diagnostics/status.ts";
 import { KeyRotation } from "./key-rotation.ts";
 import { MasterKeys } from "./master-keys.ts";
@@ -71,10 +71,11 @@ export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES):
   const sites = await openSites(node, iam, replicator, () => access.facts.hasAccounts);
   const access = openAccess(node, iam, options, (accessKey) => sites.isPeerKey(accessKey));
 
-  openLifecycle(node, budget);
+  const lifecycle = openLifecycle(node, budget);
   const batch = openBatch(node, iam, access.rightsOf);
 
-  const findings = () => [...findingsOf(node, iam), ...masterKeys.findings(), ...sites.findings()];
+  const watched = [masterKeys, watchKms(node), sites, lifecycle];
+  const findings = () => [...findingsOf(node, iam), ...watched.flatMap((part) => part?.findings() ?? [])];
   const status = openStatus(node, replicator, findings);
   const alerts = openAlerts(node, config, options.siteName ?? "", () => status.verdict());
 

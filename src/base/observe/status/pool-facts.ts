@@ -28,8 +28,10 @@ const MOVE_FACTS = z.object({
   /** Keys that could not be moved and are retried, and some of them with the reason. */
   failedKeys: count,
   failures: z.array(z.object({ bucket: text, key: text, message: text })).readonly(),
-  /** Nothing but failing keys has been left for minutes, or the mover has lacked room for as long. */
+  /** Nothing but failing keys has been left for minutes, the mover has lacked room for as long, or a set is offline. */
   isStuck: z.boolean(),
+  /** It is stuck until the set that `obstacle` names is back. */
+  awaitsSet: z.boolean().optional(),
   /** Any other reason for a delay; "" = none. A key in it is a JSON string of `bucket/key`, so it can be hidden. */
   obstacle: text,
 });

@@ -7,6 +7,9 @@ import type { MoveFacts, PoolMoveFacts } from "./pool-facts.ts";
 /** The proof that the old shape is empty comes after the last byte. */
 const SHARE_MAX = 0.99;
 
+/** A rolling restart into the new shape takes less time than this for each node. */
+const WAIT_MS_MAX = 3_600_000;
+
 const count = z.number();
 const estimate = count.nullable();
 
@@ -47,12 +50,13 @@ export interface ResizeWait {
 
 /**
  * Summarizes the state and progress of a resize. `sources` are the pools that only the old shape has. `wait` is null if
- * their drain has begun, or no reason for a delay is known.
+ * their drain has begun, or no reason for a delay is known. `waitedMs` is how long that reason has held.
  */
 export function resizeFacts(
   change: ResizeChange,
   sources: readonly PoolMoveFacts[],
   wait: ResizeWait | null,
+  waitedMs = 0,
 ): ResizeFacts {
   const { from, to, isTurnedBack } = change;
   if (sources.every(({ state }) => state === "drained")) {
@@ -62,7 +66,8 @@ export function resizeFacts(
   const drains = sources.flatMap(({ drain }) => (drain === null || drain.outcome === "canceled" ? [] : [drain]));
   if (wait !== null || drains.length === 0) {
     const delays = wait === null ? [] : [wait.reason];
-    return { state: wait?.needsOperator ? "stuck" : "waiting", from, to, isTurnedBack, progress: null, delays };
+    const isStuck = wait !== null && (wait.needsOperator || waitedMs > WAIT_MS_MAX);
+    return { state: isStuck ? "stuck" : "waiting", from, to, isTurnedBack, progress: null, delays };
   }
 
   const state = drains.some(({ isStuck }) => isStuck) ? "stuck" : "moving";

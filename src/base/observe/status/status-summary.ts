@@ -103,7 +103,13 @@ const MOVE = z.object({
   bytesPerSecond: count,
   secondsLeft: estimate,
   isStuck: z.boolean(),
+  /** Only while it waits for an offline set: which one. */
+  obstacle: text.optional(),
 });
+
+/** A drive whose key index is being built. How many keys it has is known only at the end. */
+export const INDEX_BUILD = z.object({ endpoint: text, keys: count, keysPerSecond: count });
+export type IndexBuild = z.infer<typeof INDEX_BUILD>;
 
 /** All buckets that replicate to one host. */
 const TARGET = z.object({
@@ -161,7 +167,15 @@ const STUCK_LOOP = z.object({
 });
 
 /** What a node has found wrong with its surroundings. The store is no better than `state` while it lasts. */
-export const FINDING = z.object({ state: z.enum(STORE_STATES).catch("degraded"), headline: text, text, action: text });
+export const FINDING = z.object({
+  state: z.enum(STORE_STATES).catch("degraded"),
+  /** Names no bucket and no key, because alerts show it. */
+  headline: text,
+  text,
+  action: text,
+  /** Each new kind sends an alert. Default: the headline without its digits. */
+  kind: text.optional(),
+});
 export type Finding = z.infer<typeof FINDING>;
 
 const RANGE = z.object({ lowest: count, highest: count });
@@ -196,6 +210,13 @@ export const STATUS_SUMMARY = z.object({
   /** Objects with less than full redundancy, and the time until they have it again. */
   belowFullRedundancy: estimate,
   secondsLeft: estimate,
+  /**
+   * Present if `belowFullRedundancy` is not 0 although nothing has failed. "takeover": MinIO's drives have yet to be
+   * compared. "recent-writes": a slow drive has missed writes of the last seconds.
+   */
+  routineWork: z.enum(["takeover", "recent-writes"]).optional(),
+  /** The drive with the fewest keys first. */
+  indexing: z.array(INDEX_BUILD),
   lostVersions: count,
   /** Without parity. `usedBytes` includes the files of other programs. */
   usedBytes: count,

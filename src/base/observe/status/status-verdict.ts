@@ -4,6 +4,7 @@ import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
 import { durationText } from "../progress.ts";
 import {
+  type Finding,
   type QueueKind,
   STORE_STATES,
   type StatusFacts,
@@ -13,6 +14,8 @@ import {
 
 /** A store that is fuller than this needs attention. */
 const USED_SHARE_MAX = 0.9;
+/** So does a replica that is further behind than this. */
+const LAG_SECONDS_MAX = 900;
 
 const CHECK_TARGET = "Check the target. sherd retries automatically.";
 const CHECK_TIER = "Test the tier in the console's Settings, under Tiers. sherd retries automatically.";
@@ -43,49 +46,59 @@ const TROUBLES = [
   ["rebuilding", "being rebuilt"],
   ["catching-up", "catching up"],
 ] as const;
+const FAILED: readonly DriveRow["state"][] = ["offline", "damaged-log", "failing", "rebuilding"];
 const NAMED_MAX = 4;
 
 type SetRow = StatusFacts["sets"][number];
 type DriveRow = StatusFacts["drives"][number];
 type Problem = StatusSummary["problems"][number];
 
+/** A problem, and what `problemKinds` calls it. Null: it sends no alert of its own. */
+type KindedProblem = Problem & { readonly kind: string | null };
+
 export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" | "headline" | "notes" | "problems"> {
   const [state, headline] = worstOf(stateOf(facts), facts);
-  const problems = [
-    ...facts.nodes.offline.map((node) => nodeProblem(node, facts)),
-    ...facts.drives.flatMap((drive) => driveProblems(drive, facts)),
-    ...lostProblems(facts),
-    ...facts.findings.map(({ text, action }) => ({ text, action })),
-    ...spaceProblems(facts),
-    ...resizeProblems(facts),
-    ...backgroundProblems(facts),
-    ...facts.stuckQueues.map(queueProblem),
-    ...loopProblems(facts, state),
-  ];
+  const problems = problemsOf(facts, state).map(({ text, action }) => ({ text, action }));
   const notes = [...marginNotes(facts), ...diskNotes(facts), ...buildNotes(facts), ...siteNotes(facts)];
   return { state, headline, notes, problems };
 }
 
 /**
- * Names the kinds of the problems that need not change the state. Unlike the text of a problem, its kind stays the same
- * while the problem lasts, so alerts can tell a new problem from a known one.
+ * Names the kinds of the problems. Unlike the text of a problem, its kind stays the same while the problem lasts, so
+ * alerts can tell a new problem from a known one.
+ *
+ * Each failed drive and each offline node is a kind, because the state does not change with every failure. A drive
+ * keeps its kind until its replacement has been rebuilt.
  */
 export function problemKinds(facts: StatusFacts, state: StoreState): string[] {
-  const byKind = {
-    space: spaceProblems(facts),
-    full: facts.drives.filter((drive) => drive.state === "full"),
-    // An offline node changes the state, unless the node has no drive in use.
-    nodes: state === "safe" ? facts.nodes.offline : [],
-    resize: resizeProblems(facts),
-    moves: backgroundProblems({ ...facts, replication: [] }),
-    replication: backgroundProblems({ ...facts, moves: [] }),
-    loops: loopProblems(facts, state),
-  };
+  const failed = facts.drives.filter((drive) => FAILED.includes(drive.state));
+  const ofDrives = failed.map(({ node, path }) => `drive ${node} ${path}`);
+  const ofProblems = problemsOf(facts, state).flatMap(({ kind }) => kind ?? []);
+  return [...new Set([...ofDrives, ...ofProblems])];
+}
 
-  const kinds = Object.entries(byKind).flatMap(([kind, problems]) => (problems.length > 0 ? [kind] : []));
-  const queues = facts.stuckQueues.map(({ kind }) => `${kind} queue`);
-  const findings = facts.findings.map(({ headline }) => headline.replace(/\d/g, ""));
-  return [...new Set([...kinds, ...queues, ...findings])];
+/** Returns the kind of a finding: its own, or else its headline without the numbers. */
+function kindOf({ kind, headline }: Finding): string {
+  return kind ?? headline.replace(/\d/g, "");
+}
+
+/** Lists the problems, most urgent first. */
+function problemsOf(facts: StatusFacts, state: StoreState): KindedProblem[] {
+  const ofKind = (kind: string | null, problems: readonly Problem[]): KindedProblem[] =>
+    problems.map((problem) => ({ ...problem, kind }));
+
+  return [
+    ...facts.nodes.offline.map((node) => ({ ...nodeProblem(node, facts), kind: `node ${node}` })),
+    ...facts.drives.flatMap((drive) => ofKind(drive.state === "full" ? "full" : null, driveProblems(drive, facts))),
+    ...ofKind("lost", lostProblems(facts)),
+    ...facts.findings.map((finding) => ({ ...finding, kind: kindOf(finding) })),
+    ...ofKind("space", spaceProblems(facts)),
+    ...ofKind("resize", resizeProblems(facts)),
+    ...facts.moves.filter(({ isStuck }) => isStuck).map(moveProblem),
+    ...facts.replication.flatMap((target) => targetProblems(target, facts)),
+    ...facts.stuckQueues.map(queueProblem),
+    ...ofKind("loops", loopProblems(facts, state)),
+  ];
 }
 
 /** Names a set as `sherd pool status` and `mc admin info` count: from 1. */
@@ -103,7 +116,7 @@ function setNames(sets: readonly SetRow[]): string {
 }
 
 function stateOf(facts: StatusFacts): [StoreState, string] {
-  const { sets, drives, lostVersions, belowFullRedundancy, sharedDisks } = facts;
+  const { sets, drives, lostVersions, belowFullRedundancy, routineWork, sharedDisks } = facts;
   const unreadable = sets.filter(({ readTolerance }) => readTolerance < 0);
   if (unreadable.length > 0) return ["no-read", `Reads fail on ${outageText(unreadable, drives)}`];
 
@@ -114,6 +127,10 @@ function stateOf(facts: StatusFacts): [StoreState, string] {
   if (withoutMargin(sets) !== null) return ["at-risk", `All data is readable. ${troubleText(facts)}`];
   if (drives.some(({ state }) => state !== "full")) return ["degraded", `All data is readable. ${troubleText(facts)}`];
   if (drives.length > 0) return ["degraded", "All data is readable, but uploads may fail because a drive is full."];
+
+  // Routine work is no fault, but the headline must not say that all data is safe before the work has ended.
+  if (routineWork === "takeover") return ["safe", "All drives are online. The data from MinIO is still being checked."];
+  if (routineWork === "recent-writes") return ["safe", "All drives are online. The latest writes are being completed."];
   if (belowFullRedundancy !== 0) return ["degraded", "All data is readable, but some objects may still need healing."];
 
   if (sets.every(({ parity }) => parity === 0)) return ["safe", "All drives are online, but the data has no parity."];
@@ -288,48 +305,69 @@ function resizeProblems({ resize }: StatusFacts): Problem[] {
   return [{ text: "The resize is stuck.", action }];
 }
 
-function backgroundProblems({ moves, replication }: StatusFacts): Problem[] {
-  const problems: Problem[] = [];
-  for (const { kind, pool, isStuck } of moves) {
-    if (!isStuck) continue;
+function moveProblem({ kind, pool, obstacle }: StatusFacts["moves"][number]): KindedProblem {
+  return {
+    kind: `move ${pool}`,
+    text: `The ${kind} of pool ${pool + 1} is stuck${obstacle === undefined ? "" : `: ${obstacle}`}.`,
+    action:
+      obstacle === undefined
+        ? "sherd pool status names the keys that cannot be moved."
+        : `Bring the drives back. The ${kind} then continues automatically.`,
+  };
+}
+
+function targetProblems(target: StatusFacts["replication"][number], { stuckQueues }: StatusFacts): KindedProblem[] {
+  const { host, isOnline, failed, comparison, lagSeconds } = target;
+  const problems: KindedProblem[] = [];
+
+  if (!isOnline) {
     problems.push({
-      text: `The ${kind} of pool ${pool + 1} is stuck.`,
-      action: "sherd pool status names the keys that cannot be moved.",
+      kind: `target ${host} offline`,
+      text: `Replication target ${host} is offline.`,
+      action: "Check the target and the network. Changes are queued until it returns.",
+    });
+  }
+  if (failed > 0) {
+    problems.push({
+      kind: `target ${host} refuses`,
+      text: `Replication target ${host} has refused ${counted(failed, "version")}.`,
+      action: "sherd replicate failed shows the reasons, and sherd replicate retry sends them again.",
+    });
+  }
+  if (comparison.state === "differs") {
+    problems.push({
+      kind: `target ${host} differs`,
+      text: `Replication target ${host} differs in ${counted(comparison.differences, "version")}.`,
+      action:
+        "sherd replicate status lists the versions. If the target has lost data, start a resync. " +
+        "For a site, run: mc admin replicate resync start THIS_SITE OTHER_SITE",
     });
   }
 
-  for (const { host, isOnline, failed, comparison } of replication) {
-    if (!isOnline) {
-      problems.push({
-        text: `Replication target ${host} is offline.`,
-        action: "Check the target and the network. Changes are queued until it returns.",
-      });
-    }
-    if (failed > 0) {
-      problems.push({
-        text: `Replication target ${host} has refused ${counted(failed, "version")}.`,
-        action: "sherd replicate failed shows the reasons, and sherd replicate retry sends them again.",
-      });
-    }
-    if (comparison.state === "differs") {
-      problems.push({
-        text: `Replication target ${host} differs in ${counted(comparison.differences, "version")}.`,
-        action:
-          "sherd replicate status lists the versions. If the target has lost data, start a resync. " +
-          "For a site, run: mc admin replicate resync start THIS_SITE OTHER_SITE",
-      });
-    }
+  const isStuck = stuckQueues.some((queue) => queue.kind === "replication" && queue.target === host);
+  if (lagSeconds > LAG_SECONDS_MAX && isOnline && !isStuck) {
+    problems.push({
+      kind: `target ${host} lags`,
+      text: `Replication target ${host} is ${durationText(lagSeconds)} behind.`,
+      action: "sherd replicate status shows the backlog. If it does not shrink, check the bandwidth to the target.",
+    });
   }
   return problems;
 }
 
-function queueProblem({ kind, target, length, oldestSeconds, failure }: StatusFacts["stuckQueues"][number]): Problem {
+function queueProblem({
+  kind,
+  target,
+  length,
+  oldestSeconds,
+  failure,
+}: StatusFacts["stuckQueues"][number]): KindedProblem {
   const { name, item, action } = QUEUES[kind];
   const subject = target === "" ? name : `${name} ${target}`;
   const backlog = `${counted(length, item)}, the oldest for ${durationText(oldestSeconds)}`;
   const cause = failure === null ? "Nothing moves." : `Last error: ${failure}`;
 
-  return { text: `${subject} is stuck with ${backlog}. ${cause}`, action };
+  return { kind: `${kind} queue ${target}`, text: `${subject} is stuck with ${backlog}. ${cause}`, action };
 }
 
 /**

@@ -40,6 +40,8 @@ export interface HintFacts {
   /** When the drive last missed a write because it was offline. Null: no hint is as old as that. */
   readonly offlineMs: number | null;
   readonly isIncomplete: boolean;
+  /** The drive must be compared only because another server has written to it. */
+  readonly isTakenOver: boolean;
 }
 
 export class HintStore implements HintSink {
@@ -157,6 +159,7 @@ export class HintStore implements HintSink {
         oldestMs,
         offlineMs: oldestMs !== null && oldestMs <= offlineMs ? offlineMs : null,
         isIncomplete: isIncomplete || this.comparesAll || this.isUnsure(position),
+        isTakenOver: !isIncomplete && this.foreign.has(position),
       };
     });
   }

@@ -27,6 +27,8 @@ import type { RowCache } from "./row-cache.ts";
 const RETRY_MS = 30_000;
 export const COMPLETE = "complete";
 const BUILT_TO = "built-to";
+/** The number of keys that the build has found up to BUILT_TO. It only shows progress. */
+const BUILT_KEYS = "built-keys";
 const IDENTITY = "identity";
 /** The hash of the buckets' folders at the last clean stop. */
 export const FOLDERS = "folders";
@@ -76,6 +78,8 @@ export class DriveIndex implements CommitSink {
   private isBuilding = false;
   /** The build has failed or found no room, and has not made a step since. */
   private isStalled = false;
+  /** The keys of the build so far, and their number when it last began or resumed. */
+  private built = { keys: 0, keysBefore: 0, resumedMs: 0 };
   private lost: KeyIndex | null = null;
 
   constructor(private readonly options: DriveIndexOptions) {}
@@ -152,6 +156,15 @@ export class DriveIndex implements CommitSink {
   /** Whether a build is running that is worth waiting for. */
   get isAdvancing(): boolean {
     return this.isBuilding && !this.isStalled;
+  }
+
+  /** How far the build has got. Null unless it is advancing. */
+  get buildProgress(): { readonly keys: number; readonly keysPerSecond: number } | null {
+    if (!this.isAdvancing) return null;
+
+    const { keys, keysBefore, resumedMs } = this.built;
+    const seconds = Math.max(1, (this.options.clock.elapsedMs() - resumedMs) / 1000);
+    return { keys, keysPerSecond: Math.round((keys - keysBefore) / seconds) };
   }
 
   /** Resolves when no build is running. */
@@ -420,6 +433,9 @@ export class DriveIndex implements CommitSink {
 
     const pace = new BuildPace(this.options.hasClients ?? (() => false));
     let startedMs = this.options.clock.elapsedMs();
+    const keysBefore = Number(index.getNote(BUILT_KEYS) ?? 0);
+    this.built = { keys: keysBefore, keysBefore, resumedMs: startedMs };
+
     await buildIndex({
       tree: this.options.tree,
       rowCache: this.options.rowCache,
@@ -436,6 +452,8 @@ export class DriveIndex implements CommitSink {
         if (this.index !== index) throw new TableError("Io", "the key index was lost while it was being built");
         index.found(rows.filter((row: TableChange) => !touched.has(`${row.group}/${row.key}`)));
         index.setNote(BUILT_TO, position);
+        this.built.keys += rows.length;
+        index.setNote(BUILT_KEYS, String(this.built.keys));
         this.isStalled = false;
 
         await index.backpressure();

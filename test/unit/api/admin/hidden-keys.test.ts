@@ -59,6 +59,7 @@ const FACTS = {
   replication: [],
   stuckQueues: [{ kind: "heal" as const, target: "", length: 1, oldestSeconds: 100, failure: ERROR }],
   builds: [],
+  indexing: [],
   incompatible: [],
   sharedDisks: [],
   findings: [],

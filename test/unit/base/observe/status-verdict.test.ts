@@ -37,6 +37,12 @@ const NODE_OFFLINE: Partial<StatusFacts> = {
 const RESIZE = { from: ["/a"], to: ["/b"], isTurnedBack: false, progress: null, delays: ["no room"] };
 const LOOP = { name: "layout", nodes: ["a:9000", "b:9000"], seconds: 300, failure: "broken" };
 
+const TAKEOVER: Partial<StatusFacts> = {
+  belowFullRedundancy: null,
+  routineWork: "takeover",
+  indexing: [12_300, 20_000].map((keys) => ({ endpoint: `/d${keys}`, keys, keysPerSecond: 310 })),
+};
+
 function onOneDisk(count: number, loses: "all data" | "redundancy"): Partial<StatusFacts> {
   return { sharedDisks: [{ drives: Array.from({ length: count }, (_, i) => `/d${i + 1}`), loses }] };
 }
@@ -45,7 +51,7 @@ function summaryOf(facts: Partial<StatusFacts>): StatusSummary {
   const all: StatusFacts = {
     ...{ sets: [SET], drives: [], nodes: { online: 4, all: 4, offline: [] }, moves: [], replication: [] },
     ...{ belowFullRedundancy: 0, secondsLeft: 0, lostVersions: 0, usedBytes: 2 ** 30, usableBytes: 2 ** 32 },
-    ...{ builds: [], incompatible: [], sharedDisks: [], findings: [], level: 1 },
+    ...{ builds: [], incompatible: [], sharedDisks: [], findings: [], indexing: [], level: 1 },
     stuckQueues: [],
     stuckLoops: [],
     ...facts,
@@ -92,6 +98,11 @@ test.each([
   [{ usedBytes: 0.95 * 2 ** 32 }, "safe", 1, "of 4.0 GiB are free"],
   [{ belowFullRedundancy: 1 }, "degraded", 1, "1 object below full redundancy"],
   [{ belowFullRedundancy: null }, "degraded", 1, "may still need healing"],
+  [{ belowFullRedundancy: 3, routineWork: "recent-writes" }, "safe", 0, "The latest writes are being completed."],
+  [TAKEOVER, "safe", 0, "All drives are online. The data from MinIO is still being checked."],
+  [TAKEOVER, "safe", 0, "Indexing     2 drives, at least 12,300 keys on each so far, 310 keys/s"],
+  [{ ...TAKEOVER, lostVersions: 1 }, "data-lost", 4, "1 object version cannot be read"],
+  [{ ...TAKEOVER, ...without(1) }, "degraded", 1, "1 drive is offline."],
   [without(1), "degraded", 1, "Drive /d2 on b:9000 (pool 1, set 2) is offline: it is not responding."],
   [
     without(3),
@@ -131,6 +142,18 @@ test.each([
   const summary = summaryOf(facts);
   expect([summary.state, exitCodeOf(summary)]).toEqual([state, code]);
   expect(statusText(summary)).toContain(words);
+});
+
+test("each failed drive and each offline node is a kind of its own, whatever the state", () => {
+  const kindsOf = (facts: Partial<StatusFacts>): string[] => problemKinds(summaryOf(facts), summaryOf(facts).state);
+  const states = ["offline", "failing", "damaged-log", "rebuilding", "catching-up", "unreachable"] as const;
+  const drives = states.map((state, i) => ({ ...DRIVE, path: `/d${i}`, state }));
+
+  expect(kindsOf({ ...without(1), drives })).toHaveLength(4);
+  expect(kindsOf({ ...without(1), drives: [DRIVE, { ...DRIVE, node: "c:9000" }] })).toHaveLength(2);
+  expect(kindsOf({ nodes: { online: 14, all: 16, offline: ["n1:9000", "n2:9000"] } })).toHaveLength(2);
+  // Its replacement is no news.
+  expect(kindsOf({ ...without(1), drives: [{ ...DRIVE, state: "rebuilding" }] })).toEqual(kindsOf(without(1)));
 });
 
 test("a replacement is advised only while the other drives can rebuild it", () => {

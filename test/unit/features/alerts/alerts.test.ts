@@ -16,12 +16,19 @@ import { SimulatedClock } from "../../../support/seeded.ts";
 const MINUTE_MS = 60_000;
 const NUMBERS = [0, 1, 2];
 
+/** The verdict on a large set in which these drives have failed. */
+function withFailed(...paths: string[]): HealthVerdict {
+  const drives = paths.map((endpoint) => ({ endpoint, state: "offline" as const }));
+  return { ...verdictOf(paths.length === 0 ? "safe" : "degraded"), drives, kinds: paths };
+}
+
 function verdictOf(state: StoreState, drive = "/d1"): HealthVerdict {
   return {
     state,
     headline: state,
     problems: [],
     drives: state === "safe" ? [] : [{ endpoint: drive, state: "offline" }],
+    kinds: state === "safe" ? [] : [drive],
   };
 }
 
@@ -55,7 +62,7 @@ test("a rolling restart is not announced, even without a healthy moment in it", 
 });
 
 test("catching up is announced only if it goes on for minutes without a break", () => {
-  const healing = { ...verdictOf("degraded"), drives: [] };
+  const healing = { ...verdictOf("degraded"), drives: [], kinds: [] };
   expect(announcedIn(60, (second) => (second % 120 < 100 ? healing : verdictOf("safe")))).toEqual([]);
   expect(announcedIn(6, () => healing)).toEqual(["degraded"]);
 });
@@ -73,6 +80,31 @@ test.each([
     expect([states.length, states.at(-1)]).toEqual([count + 1, "safe"]);
   },
 );
+
+test("each further failed drive is announced, and so is each one that returns", () => {
+  const byMinute = [["a"], ["a", "b"], ["a", "b", "c"], ["a", "c"], ["c"]];
+  const states = announcedIn(10, (second) => withFailed(...(byMinute[Math.floor(second / 60)] ?? [])));
+  expect(states).toEqual(["degraded", "degraded", "degraded", "degraded", "degraded", "safe"]);
+});
+
+test("a drive that returns and catches up gives only the all-clear", () => {
+  const catchingUp = { ...verdictOf("degraded"), drives: [], kinds: [] };
+  const byMinute = [withFailed("a"), catchingUp, catchingUp];
+  expect(announcedIn(10, (second) => byMinute[Math.floor(second / 60)] ?? withFailed())).toEqual(["degraded", "safe"]);
+});
+
+test.each([
+  ["beside a failed one", (second: number) => (second % 120 < 60 ? ["a", "b"] : ["a"])],
+  ["in turn with another", (second: number) => (second % 120 < 60 ? ["a"] : ["b"])],
+  ["in turn with three others", (second: number) => [`${Math.floor(second / 45) % 4}`]],
+])("a drive that flaps all day %s gives few alerts, and hides no new failure", (_, failedAt) => {
+  const flapping = announcedIn(24 * 60, (second) => withFailed(...failedAt(second)));
+  expect(flapping.length).toBeLessThan(15);
+
+  const late = (second: number) => (second >= 86_400 - 60 ? ["new"] : []);
+  const withNew = announcedIn(24 * 60, (second) => withFailed(...failedAt(second), ...late(second)));
+  expect(withNew.length).toBeGreaterThan(flapping.length);
+});
 
 class Cluster {
   readonly clock = new SimulatedClock();

@@ -48,7 +48,7 @@ async function newPlace(name: string, keys: readonly string[]): Promise<TestDriv
   return { root, disk, warnings: [], keys: new Set(keys), life: { isOver: false }, inspections: 0 };
 }
 
-function indexAt(place: TestDrive): DriveIndex {
+function indexAt(place: TestDrive, onRead?: () => void): DriveIndex {
   const { root, disk, warnings, life } = place;
   const mortal: Clock = { ...clock, after: (ms, run) => clock.after(ms, () => (life.isOver ? undefined : run())) };
   return new DriveIndex({
@@ -62,6 +62,7 @@ function indexAt(place: TestDrive): DriveIndex {
       },
       readWithChildren: ({ path }) => {
         place.inspections++;
+        onRead?.();
         const meta = place.keys.has(path) ? metaOf([VERSION]).encode() : null;
         const state = { meta, stamp: 9_000_000n, prev: null, promised: 0n };
         return Promise.resolve(good({ state, directories: [], hasMore: false }));
@@ -111,6 +112,22 @@ test("an index being built gives no listing, and the finished one includes later
   const again = await begun(place);
   expect({ keys: await keysOf(again), after: again.after }).toEqual({ keys: ["b", "c", "d"], after: 2 });
   await again.close();
+});
+
+test("a build shows how many keys it has found, and only while it runs", async () => {
+  const keys = Array.from({ length: 500 }, (_, i) => `key-${i}`);
+  const place = await newPlace("progress", keys);
+  const figures: number[] = [];
+  const index = indexAt(place, () => figures.push(index.buildProgress?.keys ?? -1));
+
+  await index.replayFrom(null);
+  await index.begin();
+  await index.settled();
+
+  expect(figures).toEqual(figures.toSorted((a, b) => a - b));
+  expect([figures[0], index.buildProgress]).toEqual([0, null]);
+  expect(figures.at(-1)).toBeWithin(1, keys.length);
+  await index.close();
 });
 
 test.each([

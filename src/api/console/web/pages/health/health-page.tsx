@@ -1,6 +1,7 @@
 /** Health: whether the data is safe, what needs an operator, and what is being healed. */
 import { FileDown, Gauge, ScanSearch, Server, TriangleAlert } from "lucide-react";
 import { useState } from "react";
+import { indexingText } from "#base/observe/status/indexing-text.ts";
 import type { StatusSummary } from "#base/observe/status/status-summary.ts";
 import type { ServerInfo } from "#base/responses/servers.ts";
 import { useRights } from "../../api/account.ts";
@@ -88,6 +89,11 @@ function Health({ summary, staleSinceMs }: { summary: StatusSummary; staleSinceM
       ) : (
         healing.map((drive) => <Healing key={drive.endpoint} drive={drive} summary={summary} />)
       )}
+      {summary.indexing.length > 0 && (
+        <Card title="Indexing" aside="Listings are slower until this ends">
+          <Progress label="Indexing" share={null} note={indexingText(summary.indexing)} />
+        </Card>
+      )}
       {summary.state === "safe" && <Rebuilt />}
       {summary.resize && <ResizeCard resize={summary.resize} aside={<a href="#/pools">Pools</a>} />}
       {summary.moves.map(({ pool, kind, bytes, bytesLeft, secondsLeft }) => (
@@ -166,6 +172,8 @@ function marginOf(summary: StatusSummary): string {
 
   const healed = summary.secondsLeft ? `Healing ends in about ${formatDuration(1000 * summary.secondsLeft)}.` : "";
   if (summary.state === "at-risk" || summary.sets.some(({ diskTolerance }) => diskTolerance === 0)) return healed;
+
+  if (summary.routineWork === "takeover") return "How many drives may fail is known once they have been compared.";
 
   if (summary.drives.length === 0) {
     const least = Math.min(...summary.sets.map(({ readTolerance }) => readTolerance));
