@@ -99,6 +99,18 @@ export class HealQueue implements DamageSink {
     return this.queue.state();
   }
 
+  /**
+   * Whether the queue has more than concurrent writes explain: a bad shard, a heal that has failed, or a key that has
+   * waited well beyond its cooldown. A read that overtakes a write also finds that the drives differ.
+   */
+  get showsFault(): boolean {
+    const { failure, ageMs } = this.queue.state();
+    if (this.givenUp.size > 0 || failure !== null || ageMs > 2 * COOLDOWN_MS) return true;
+    return [this.waiting, this.running].some((reports) =>
+      reports.values().some(({ damage }) => damage.why === "shard"),
+    );
+  }
+
   /** Starts to heal. */
   start(heal: Heal): void {
     this.heal = heal;

@@ -55,6 +55,8 @@ export interface NodeReport {
   readonly drives: readonly DriveReport[];
   /** Keys in the heal queue. */
   readonly damaged: number;
+  /** Some of them are not explained by concurrent writes. */
+  readonly showsFault: boolean;
   /** Objects since the start of the node. */
   readonly scanned: number;
 }
@@ -98,6 +100,7 @@ const REPORT = new RpcTopic<object, NodeReport>(PEER_TOPIC.healReport, {
     recovery: z.enum(["none", "catching-up", "done"]).catch("catching-up"),
     drives: z.array(DRIVE),
     damaged: COUNT,
+    showsFault: z.boolean(),
     scanned: COUNT,
   }),
 });
@@ -197,6 +200,7 @@ export class HealReports {
       ...readiness(),
       drives,
       damaged: queue.length + queue.givenUp.size,
+      showsFault: queue.showsFault,
       scanned: jobs.scanned.objects,
     };
   }

@@ -96,7 +96,8 @@ export async function healStatus(pools: Pools, reports: HealReports): Promise<He
  */
 export function routineWorkOf({ own, others }: HealSurvey, behind: readonly DriveReport[]): HealStatus["routineWork"] {
   const reports = [own, ...others.map(({ report }) => report)];
-  if (behind.length === 0 || reports.some((report) => report === null || report.damaged > 0)) return undefined;
+  if (reports.some((report) => report === null || report.showsFault)) return undefined;
+  if (behind.length === 0 && reports.every((report) => report?.damaged === 0)) return undefined;
 
   const isRoutine = (drive: DriveReport): boolean => {
     if (drive.needsRebuild || (drive.needsComparison && !drive.isTakenOver)) return false;

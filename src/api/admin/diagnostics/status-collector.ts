@@ -134,7 +134,7 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
   const faults = new Map(reported.map((fault) => [fault.driveId, fault]));
   const drives = sets.map((set) => troubledDrives(sources, set, { spaces: space.fileSystemsOf(set), heal, faults }));
   const physical = physicalDrives(pools, nodes);
-  const routineWork = heal?.routineWork;
+  const routineWork = heal?.belowFull === 0 ? undefined : heal?.routineWork;
   // A drive that catches up as a matter of routine is in order, but it still lowers the tolerance of its set.
   const troubled = onePerDrive(physical, new Map(sets.map((set, i) => [set, drives[i] ?? []]))).filter(
     ({ state }) => state !== "catching-up" || routineWork === undefined,
