@@ -16,7 +16,7 @@ import {
   serializeFormat,
 } from "#store/storage/slot/format.ts";
 import type { PeerNode } from "./peer-node.ts";
-import { bytes, count, oneOf, record, type Shape, text } from "./wire/shape.ts";
+import { bytes, count, flag, oneOf, record, type Shape, text } from "./wire/shape.ts";
 
 export interface DrivePosition {
   /** Number of the pool, from 0. */
@@ -38,6 +38,7 @@ interface ReadResponse {
   readonly reason: string;
   /** "" unless the format is known. */
   readonly driveId: string;
+  readonly isRebuilding: boolean;
 }
 
 interface PrepareRequest {
@@ -57,6 +58,7 @@ const readResponse: Shape<ReadResponse> = record<ReadResponse>({
   format: bytes,
   reason: text,
   driveId: text,
+  isRebuilding: flag,
 });
 
 function written<T>(shape: Shape<T>, value: T): Uint8Array {
@@ -101,9 +103,10 @@ export class RemotePosition implements RemoteSlot {
     if (!response.ok) return { kind: "offline" };
 
     try {
-      const { kind, format, reason, driveId } = readFrom(readResponse, response.value);
-      if (kind === "known") return known ? { kind: "format", format: { ...known, driveId } } : { kind: "offline" };
-      if (kind === "format") return { kind, format: parseFormat(format).format };
+      const { kind, format, reason, driveId, isRebuilding } = readFrom(readResponse, response.value);
+      const formatted = isRebuilding ? ({ kind: "format", isRebuilding } as const) : ({ kind: "format" } as const);
+      if (kind === "known") return known ? { ...formatted, format: { ...known, driveId } } : { kind: "offline" };
+      if (kind === "format") return { ...formatted, format: parseFormat(format).format };
       return kind === "corrupt" ? { kind, reason } : { kind };
     } catch (error) {
       if (!(error instanceof FormatError)) throw error;
@@ -147,7 +150,8 @@ export function serveFormatRpcs(peers: Peers, own: OwnFormats, clock: Pick<Clock
 }
 
 function responseOf(reading: FormatReading, known: string): ReadResponse {
-  const empty = { kind: reading.kind, format: NOTHING, reason: "", driveId: "" };
+  const isRebuilding = reading.kind === "format" && reading.isRebuilding === true;
+  const empty = { kind: reading.kind, format: NOTHING, reason: "", driveId: "", isRebuilding };
   if (reading.kind === "corrupt") return { ...empty, reason: reading.reason };
   if (reading.kind !== "format") return empty;
 

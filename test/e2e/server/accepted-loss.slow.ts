@@ -2,10 +2,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { STATUS_SUMMARY } from "#base/observe/status/status-summary.ts";
 import { IS_LONG } from "../../support/long-form.ts";
 import { NodeProcesses } from "../../support/node-processes.ts";
+import { PROGRAM } from "../../support/program.ts";
 import type { S3Client } from "../../support/s3-client.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -68,6 +69,10 @@ const CASES = IS_LONG ? ALL_CASES : SHORT_CASES;
 
 function isRebuilding(drive: string): boolean {
   return existsSync(join(drive, ".minio.sys/sherd/rebuild"));
+}
+
+function isFormatted(drive: string): boolean {
+  return existsSync(join(drive, ".minio.sys/format.json"));
 }
 
 function replaceWithEmptyDrive(drive: string): void {
@@ -151,7 +156,6 @@ test.each([...UNMOUNT_CASES])("%s: empty drives are formatted only while half of
   const store = await STORES[name]();
   const drives = store.drivesOf(2).slice(0, 3);
   const paths = NAMES.map((key) => `/bucket/${key}`);
-  const isFormatted = (drive: string): boolean => existsSync(join(drive, ".minio.sys/format.json"));
   await serving(store, [], async (client) => {
     await put(client, "/bucket", "");
     for (const path of paths) await put(client, path, "old");
@@ -173,4 +177,81 @@ test.each([...UNMOUNT_CASES])("%s: empty drives are formatted only while half of
 
     for (const path of paths) await waitFor(`a GET of ${path}`, async () => (await client.get(path)).text === "old");
   });
+});
+
+/** Fills a bucket whose settings are outside the last set, and returns the paths of its objects in that set. */
+async function fillLastSet(store: Store): Promise<string[]> {
+  const isInSet = (path: string): boolean =>
+    store.drivesOf(2).some((drive) => existsSync(join(drive, path, "xl.meta")));
+  await serving(store, [], async (client) => {
+    for (const bucket of NAMES) await put(client, `/${bucket}`, "");
+  });
+
+  const bucket = NAMES.find((one) => !isInSet(`.minio.sys/buckets/${one}/.metadata.bin`)) as string;
+  const paths = NAMES.map((key) => `/${bucket}/${key}`);
+  await serving(store, [], async (client) => {
+    for (const path of paths) await put(client, path, "old");
+  });
+  return paths.filter(isInSet);
+}
+
+test.each([...UNMOUNT_CASES])("%s: a start does not format a third drive while two are being rebuilt", async (name) => {
+  const store = await STORES[name]();
+  const paths = await fillLastSet(store);
+  const [first, second, third] = store.drivesOf(2) as [string, string, string];
+
+  // The third drive's process owns the first drive, and cannot see the flag of the second drive.
+  for (const drive of [first, second]) replaceWithRebuildingDrive(drive);
+  replaceWithEmptyDrive(third);
+
+  await serving(store, [], async (client) => {
+    expect(isFormatted(third)).toBe(false);
+    for (const path of paths) expect((await client.get(path)).status).toBe(503);
+
+    renameSync(`${third}-old`, third);
+    for (const path of paths) await waitFor(`a GET of ${path}`, async () => (await client.get(path)).text === "old");
+  });
+});
+
+test("neither a single process nor sherd heal takes the objects of three replaced drives for deleted", async () => {
+  const store = await singleNode(1);
+  const paths = await fillLastSet(store);
+  const drives = store.drivesOf(2).slice(0, 3);
+  for (const drive of drives) replaceWithRebuildingDrive(drive);
+
+  const heal = Bun.$`${PROGRAM} heal --allow-root-drive ${"./d{1...12}"}`.cwd(dirname(drives[0] as string));
+  expect((await heal.env(env).quiet().nothrow()).exitCode).toBe(1);
+  expect(drives.filter(isRebuilding)).toEqual(drives);
+
+  await serving(store, [], async (client) => {
+    for (const path of paths) expect((await client.get(path)).status).toBe(503);
+    expect((await client.adminGet("sherd/summary")).text).toContain("too many drives need a rebuild");
+  });
+});
+
+test("two processes rebuild a replaced drive whose folder does not exist yet", async () => {
+  const store = await singleNode(2);
+  const paths = await fillLastSet(store);
+  const drives = store.drivesOf(2).slice(0, 2);
+  for (const drive of drives) rmSync(drive, { recursive: true });
+
+  await serving(store, [], async () => {
+    await waitFor("the rebuild", () => drives.every(isFormatted) && !drives.some(isRebuilding));
+  });
+  for (const drive of drives) expect(paths.filter((path) => existsSync(join(drive, path, "xl.meta")))).toEqual(paths);
+});
+
+test("a cluster that needs a replaced drive for its write quorum uses that drive from the start", async () => {
+  await using nodes = await NodeProcesses.create(mkdtempSync(join(root, "cluster-")));
+  await nodes.start(1, 2, 3, 4);
+  for (const path of ["/bucket", "/bucket/old"]) await put(nodes.client(1), path, "");
+  await Promise.all(nodes.numbers.map((number) => nodes.node(number).stop()));
+
+  const [drive] = nodes.foldersOf(3) as [string];
+  replaceWithEmptyDrive(drive);
+  await nodes.start(1, 2, 3);
+
+  expect(isFormatted(drive)).toBe(true);
+  await put(nodes.client(3), "/bucket/new", "new");
+  expect((await nodes.client(3).get("/bucket/old")).status).toBe(200);
 });

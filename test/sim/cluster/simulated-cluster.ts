@@ -20,7 +20,7 @@ import type { ErasureSet } from "#store/erasure/set/erasure-set.ts";
 import { LOG_DEFAULTS } from "#store/storage/commit/drive-log.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
 import { RowCache } from "#store/storage/index/row-cache.ts";
-import { inspectRoot, type RemoteSlot } from "#store/storage/slot/drive-root.ts";
+import { type RemoteSlot, readFormatForPeer } from "#store/storage/slot/drive-root.ts";
 import { type DriveFormat, freshFormats } from "#store/storage/slot/format.ts";
 import { installFormat, prepareFormat, tmpFormat } from "#store/storage/slot/use-drive.ts";
 import { seededRng } from "../../support/seeded.ts";
@@ -402,10 +402,9 @@ export class SimulatedCluster {
       drive: (driveId) => Object.defineProperties(new TravellingDrive(driveId, endpoint, way, to.asNode), health),
       prepareFormat: () => Promise.resolve("the drives are formatted before"),
       readFormat: async () => {
-        const answer = await network.call(from.number, to.number, async () => {
-          const { reading } = await inspectRoot({ endpoint, path: endpoint, disk: to.disk.lane() });
-          return reading;
-        });
+        const answer = await network.call(from.number, to.number, () =>
+          readFormatForPeer({ endpoint, path: endpoint, disk: to.disk.lane() }),
+        );
         return typeof answer === "string" ? { kind: "offline" } : answer;
       },
     };

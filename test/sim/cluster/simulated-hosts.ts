@@ -13,7 +13,7 @@ import type { Peer, Peers, PeerTopic } from "#base/core/peers.ts";
 import { NO_FACTS, type NodeFacts } from "#store/cluster/hello.ts";
 import { matchPools, refusalOf } from "#store/cluster/node-facts.ts";
 import type { Drive } from "#store/storage/drive/drive.ts";
-import { inspectRoot, type RemoteSlot } from "#store/storage/slot/drive-root.ts";
+import { type RemoteSlot, readFormatForPeer } from "#store/storage/slot/drive-root.ts";
 import type { FormatReading } from "#store/storage/slot/format.ts";
 import type { OtherNodes } from "#store/storage/slot/use-drive.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
@@ -184,12 +184,7 @@ export class SimulatedHosts implements Peers, OtherNodes, ClusterHosts {
       const own = deps.layouts[poolThere]?.endpoints[position];
       if (own === undefined || deps.endpoints.hostOf(own).name !== name) return { kind: "offline" };
 
-      const { reading } = await inspectRoot({
-        endpoint: own,
-        path: deps.endpoints.pathOf(own),
-        disk: deps.disk.lane(),
-      });
-      return reading;
+      return await readFormatForPeer({ endpoint: own, path: deps.endpoints.pathOf(own), disk: deps.disk.lane() });
     });
     return typeof response === "string" ? { kind: "offline" } : response;
   }

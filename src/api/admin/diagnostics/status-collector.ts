@@ -271,8 +271,8 @@ function setRow(set: ErasureSet, troubled: readonly DriveRow[], space: StoreSpac
   const online = set.size - count(...NOT_ONLINE);
   const rebuilding = count("rebuilding");
   // If most drives of a set need a rebuild, they serve reads meanwhile (`trustReplacedDrives`).
-  const areTrusted = rebuilding >= majorityOf(set.size) && set.rebuilding.size === 0;
-  const intact = areTrusted ? Math.min(online, readQuorum) : online - rebuilding;
+  const areTrusted = rebuilding >= majorityOf(set.size) && set.rebuilding.size < majorityOf(set.size);
+  const intact = areTrusted ? Math.min(online - set.rebuilding.size, readQuorum) : online - rebuilding;
 
   // A write that a drive missed has fewer shards, but it was acknowledged with at least one to spare (ADR 0057).
   const ofMissedWrites = Math.max(intact - count("catching-up") - readQuorum, intact === set.size ? 1 : 0);

@@ -19,7 +19,13 @@ import type { Drive } from "#store/storage/drive/drive.ts";
 import { driveOf } from "#store/storage/drive/paths.ts";
 import { SiblingShards } from "#store/storage/files/sibling-shards.ts";
 import { OwnerError } from "#store/storage/slot/drive-owners.ts";
-import { inspectRoot, type RemoteSlot, type Root } from "#store/storage/slot/drive-root.ts";
+import {
+  inspectRoot,
+  type RemoteSlot,
+  type Root,
+  readFormatForPeer,
+  type SlotFolder,
+} from "#store/storage/slot/drive-root.ts";
 import type { DriveFormat } from "#store/storage/slot/format.ts";
 import { formatRefusal, prepareDrive } from "#store/storage/slot/fresh-pool.ts";
 import { StartError } from "#store/storage/slot/open-pool.ts";
@@ -204,8 +210,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   /** Registers handlers for peers' requests to read or prepare the format of a drive. They go on to its owner. */
   registerHandlers(disk: SharedDisk, deps: Pick<DriveDeps, "allowRootDrive" | "clock" | "rng">): void {
     const own = this.options.layouts.map(({ endpoints }) => endpoints.filter((endpoint) => this.owners.has(endpoint)));
-    const inspect = async (endpoint: string): Promise<Root> =>
-      await inspectRoot({ endpoint, path: this.pathOf(endpoint), disk: disk.lane() });
+    const folderOf = (endpoint: string): SlotFolder => ({ endpoint, path: this.pathOf(endpoint), disk: disk.lane() });
 
     const at = ({ pool, position }: DrivePosition): string => {
       const endpoint = this.options.layouts[pool]?.endpoints[position];
@@ -216,7 +221,8 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     };
 
     const places: OwnFormats = {
-      readFormat: async (place) => (await this.remote(at(place))?.readFormat()) ?? (await inspect(at(place))).reading,
+      readFormat: async (place) =>
+        await (this.remote(at(place))?.readFormat() ?? readFormatForPeer(folderOf(at(place)))),
       prepareFormat: async (place, format) => {
         // New nodes that lack --resize-from may see only empty slots in the new pool, and would make it another store.
         if (this.options.layouts[place.pool]?.resize !== undefined) {
@@ -227,7 +233,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
         const sibling = this.remote(endpoint);
         if (sibling !== null) return await sibling.prepareFormat(format);
 
-        const roots = await Promise.all((own[place.pool] ?? []).map(inspect));
+        const roots = await Promise.all((own[place.pool] ?? []).map(folderOf).map(inspectRoot));
         const refusal = await formatRefusal(deps, roots, format.sets.flat().length);
         if (refusal !== null) return refusal.message;
 

@@ -143,7 +143,7 @@ function stateOf(facts: StatusFacts): [StoreState, string] {
 function outageText(sets: readonly SetRow[], drives: readonly DriveRow[]): string {
   const states = drives.filter((drive) => sets.some((set) => isInSet(drive, set))).map(({ state }) => state);
   if (!states.includes("damaged-log") && sets.every((set) => set.online === set.drives && set.rebuilding > 0)) {
-    return `${setNames(sets)}: too many drives need a rebuild. If drives were replaced, bring back the old drives.`;
+    return `${setNames(sets)}: too many drives need a rebuild. If drives were replaced, bring back the old drives. If those are permanently lost, start with --accept-loss.`;
   }
   if (!states.includes("damaged-log")) return `${setNames(sets)}: too few drives are online.`;
 

@@ -57,9 +57,11 @@ export class ManagedSet implements SetOfSlot {
   /** Slots whose drives are open, and will serve once the other drives have recorded the arrival. */
   private readonly arriving = new Set<DriveSlot>();
   private readonly log: Log;
+  private readonly acceptsLaterLoss: boolean;
 
   constructor({ slots, resources, background, log, ...shape }: ManagedSetOptions) {
     this.log = log;
+    this.acceptsLaterLoss = slots.some(({ deps }) => deps.acceptLaterLoss === true);
     this.slots = slots.map((one) => new DriveSlot({ ...one, set: this }));
     const drives = this.slots.map(({ guard, remote }) => remote ?? guard);
     const seen = drives.map((drive, i) => (shape.seenAs === undefined ? drive : shape.seenAs(drive, i, slots.length)));
@@ -137,6 +139,7 @@ export class ManagedSet implements SetOfSlot {
     const isRebuilding = isReplaced || drive.hasDamagedLog;
     if (isRebuilding) this.set.rebuilding.add(position);
     this.forgetLoss(position);
+    if (isReplaced && this.acceptsLaterLoss) this.givenUp.add(position);
 
     this.arriving.add(place);
     try {
@@ -180,17 +183,16 @@ export class ManagedSet implements SetOfSlot {
    * few to decide what exists, and what is lost cannot be recovered, so whatever the drives hold together becomes the
    * set's state. Otherwise the set would serve no request, and its rebuild could not begin.
    *
-   * Remote drives count only with `--accept-loss`. A starting node formats an empty drive without knowing whether the
-   * other nodes' drives need a rebuild, so the old drives may merely be unmounted.
+   * A drive that was empty gets a vote only with `--accept-loss`, because the old drive may merely be unmounted. A
+   * local drive whose commit log was repaired needs no override: it still has its objects, and reports its own loss.
    */
   trustReplacedDrives(): void {
     const { set, slots, givenUp } = this;
-    const local = [...slots.keys()].filter((position) => slots[position]?.isReplaced === true);
-    const accepted = [...givenUp].filter((position) => set.rebuilding.has(position) || set.trusted.has(position));
-    const marked = accepted.length > local.length ? accepted : local;
+    const isGivenUp = (i: number): boolean => givenUp.has(i) && (set.rebuilding.has(i) || set.trusted.has(i));
+    const marked = [...slots.keys()].filter((i) => slots[i]?.isReplaced === true || isGivenUp(i));
     if (marked.length < majorityOf(set.size)) return;
 
-    const added = marked.filter((i) => set.rebuilding.has(i) && slots[i]?.drive?.hasDamagedLog !== true);
+    const added = marked.filter((position) => set.rebuilding.has(position) && this.mayTrust(position));
     if (added.length === 0) return;
 
     const message = `${marked.length} of ${set.size} drives of a set need a rebuild: objects that no drive has count as deleted`;
@@ -199,6 +201,14 @@ export class ManagedSet implements SetOfSlot {
       set.rebuilding.delete(position);
       set.trusted.add(position);
     }
+  }
+
+  private mayTrust(position: number): boolean {
+    const drive = this.slots[position]?.drive;
+    if (drive?.hasDamagedLog === true) return false;
+
+    const isRepaired = drive?.hasRepairedLog === true || drive?.hasLostWrites === true;
+    return isRepaired || this.givenUp.has(position);
   }
 
   /** Applies `--accept-loss` to a remote drive that has responded. The drive's node may start long after this node. */

@@ -5,6 +5,8 @@
 import { isUuidText } from "../xl-meta/uuid.ts";
 
 export const SYSTEM_BUCKET = ".minio.sys";
+/** Begins the name of a folder in `.minio.sys/sherd` into which a repair has moved a damaged commit log. */
+export const DAMAGED_LOG_PREFIX = "damaged-log-";
 export const META_FILE = "xl.meta";
 
 /** Paths relative to SYSTEM_BUCKET. */

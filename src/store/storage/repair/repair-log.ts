@@ -18,7 +18,7 @@ import { hadConcurrentOwners, MixedLog, TWO_OWNERS } from "../commit/mixed-log.t
 import type { Stamp } from "../drive/drive.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { later } from "../drive/key-memory.ts";
-import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import { DAMAGED_LOG_PREFIX, SYSTEM_BUCKET } from "../drive/paths.ts";
 import { DriveSync } from "../files/drive-sync.ts";
 import { driveLevelRefusal, readLevel } from "../local/drive-level.ts";
 import { type CheckpointNote, type FoundNote, NoteFile } from "../log/checkpoint-note.ts";
@@ -216,7 +216,7 @@ class Repair {
   private async rewrite(found: Salvage, report: RepairReport): Promise<RepairReport> {
     const { root, clock, rng } = this.options;
     const time = new Date(clock.nowMs()).toISOString();
-    const movedTo = `${root}/${SYSTEM_BUCKET}/sherd/damaged-log-${time.replaceAll(/[:.]/g, "-")}`;
+    const movedTo = `${root}/${SYSTEM_BUCKET}/sherd/${DAMAGED_LOG_PREFIX}${time.replaceAll(/[:.]/g, "-")}`;
     const done = { ...report, movedTo };
 
     await this.flagForRebuild();

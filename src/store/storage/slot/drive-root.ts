@@ -12,6 +12,7 @@ import { readdir, stat } from "#base/sys/disk-queries.ts";
 import type { Drive } from "../drive/drive.ts";
 import { errnoRemedy, errnoText } from "../drive/errno-text.ts";
 import { driveOf, SYSTEM_BUCKET } from "../drive/paths.ts";
+import { hasRebuildFlag } from "../repair/rebuild-flag.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
 import { type DriveFormat, type FormatReading, OldModeError, parseFormat, poolIdOf } from "./format.ts";
 
@@ -103,6 +104,15 @@ export async function inspectRoot(place: SlotFolder): Promise<Root> {
   if (reading.kind === "format") return { ...root, mount: "mounted", outer: reading.format };
   if (reading.kind === "unformatted") return directory.kind === "missing" ? root : { ...root, mount };
   return unreadable(place, { problem: reading.kind === "corrupt" ? reading.reason : problem });
+}
+
+/** Reads the format of a local drive for another process or node, which cannot see the drive's rebuild flag. */
+export async function readFormatForPeer(place: SlotFolder): Promise<FormatReading> {
+  // A replacement gets its flag before its format. Reading them in the opposite order never shows it as intact.
+  const { reading } = await inspectRoot(place);
+  if (reading.kind !== "format") return reading;
+
+  return (await hasRebuildFlag(place.disk, place.path)) ? { ...reading, isRebuilding: true } : reading;
 }
 
 /**

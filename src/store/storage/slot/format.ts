@@ -177,7 +177,8 @@ export function positionOf(reference: DriveFormat, driveId: string): number {
 
 /** The result of reading the format of one endpoint. */
 export type FormatReading =
-  | { readonly kind: "format"; readonly format: DriveFormat }
+  /** `isRebuilding`: the drive has the rebuild flag. Only readings of remote drives tell (`readFormatForPeer`). */
+  | { readonly kind: "format"; readonly format: DriveFormat; readonly isRebuilding?: true }
   /** The drive exists and has no format.json. */
   | { readonly kind: "unformatted" }
   /** The drive cannot be read now. */

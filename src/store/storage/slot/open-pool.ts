@@ -10,7 +10,6 @@ import { openDrivesText } from "#base/sys/open-folders.ts";
 import { boxed } from "../files/group-syncs.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
-import { hasRebuildFlag } from "../repair/rebuild-flag.ts";
 import type { DriveRecord } from "./drive-identity.ts";
 import { explainErrno, inspectRoot, type Root, type SlotFolder, unreadable } from "./drive-root.ts";
 import { type Fault, faultText } from "./empty-slot.ts";
@@ -194,42 +193,40 @@ export async function openPool(options: OpenPoolOptions, seen?: ClassifiedPool):
     );
   }
 
-  const setSize = roots.length / reference.sets.length;
-  const rebuildable = await rebuildableSets(roots, verdict.drives, setSize);
-  const used: OpenAttempt[] = [];
-  for (const [i, verdictOfOne] of verdict.drives.entries()) {
-    const isRebuildable = rebuildable[Math.floor(i / setSize)] as boolean;
-    used.push(await openUnlessHung(options, roots[i] as Root, verdictOfOne, isRebuildable));
-  }
+  const used = await openDrives(options, roots, verdict.drives, roots.length / reference.sets.length);
   return toOpenedPool(options, reference, roots, used);
 }
 
 /**
- * Determines for each set whether its other drives can rebuild an empty drive. Only sets with an empty drive are
- * examined.
+ * Opens the drives of a formatted pool. Empty drives come last, because only the opened drives of their set show
+ * whether the set can rebuild them.
  */
-async function rebuildableSets(
+async function openDrives(
+  options: OpenPoolOptions,
   roots: readonly Root[],
   verdicts: readonly DriveVerdict[],
   setSize: number,
-): Promise<readonly boolean[]> {
-  const sets: boolean[] = [];
-  for (let first = 0; first < roots.length; first += setSize) {
-    const own = verdicts.slice(first, first + setSize);
-    if (!own.some(({ kind }) => kind === "heal")) {
-      sets.push(true);
-      continue;
-    }
+): Promise<readonly OpenAttempt[]> {
+  const used = new Array<OpenAttempt>(roots.length);
+  const intactBySet = new Array<number>(roots.length / setSize).fill(0);
+  const inOrder = [...verdicts.entries()].sort(([, a], [, b]) => Number(a.kind === "heal") - Number(b.kind === "heal"));
 
-    const marks = own.map(async ({ kind }, i) => {
-      const { disk, path, remote } = roots[first + i] as Root;
-      if (remote != null) return kind === "accepted";
-      return kind === "accepted" && !(await hasRebuildFlag(disk, path));
-    });
-    const intact = (await Promise.all(marks)).filter(Boolean).length;
-    sets.push(canRebuild(intact, setSize));
+  for (const [position, verdict] of inOrder) {
+    const root = present(roots[position], "a root for each verdict");
+    const set = Math.floor(position / setSize);
+    const intact = present(intactBySet[set], "the drive's set");
+
+    const attempt = await openUnlessHung(options, root, verdict, canRebuild(intact, setSize));
+    used[position] = attempt;
+    if (verdict.kind === "accepted" && isIntact(root, attempt)) intactBySet[set] = intact + 1;
   }
-  return sets;
+  return used;
+}
+
+/** Returns whether a formatted drive can be a source for the rebuild of another drive. */
+function isIntact({ remote, reading }: Root, { drive, isReplaced }: OpenAttempt): boolean {
+  if (remote != null) return reading.kind === "format" && reading.isRebuilding !== true;
+  return drive !== null && !isReplaced && !drive.hasDamagedLog;
 }
 
 interface OpenAttempt extends DriveOpenResult {

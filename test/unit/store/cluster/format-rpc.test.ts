@@ -18,6 +18,7 @@ test("each reading arrives as it was made, and so does a format that is to be wr
     { kind: "unformatted" },
     { kind: "offline" },
     { kind: "corrupt", reason: "it is not JSON" },
+    { kind: "format", format: FORMAT, isRebuilding: true },
   ];
   const asked: unknown[] = [];
   serveFormatRpcs(
