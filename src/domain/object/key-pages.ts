@@ -11,6 +11,8 @@ export interface KeyPagesRequest {
   readonly prefixes: readonly string[];
   /** The listing starts strictly after this key; "" is the beginning. */
   readonly after: string;
+  /** See `ListRequest`. */
+  readonly skipsUnreadable?: boolean;
   readonly signal: Cancellation;
   /** Awaited before each page is read. It may throw to end the listing. */
   readonly beforePage: (prefix: string) => Promise<void>;
@@ -26,7 +28,7 @@ export interface KeyPage {
 
 /** Yields pages in key order. A page may be empty. Throws QuorumError, and on abort. */
 export async function* listKeyPages(store: Pick<Store, "list">, request: KeyPagesRequest): AsyncGenerator<KeyPage> {
-  const { bucket, signal, beforePage } = request;
+  const { bucket, skipsUnreadable, signal, beforePage } = request;
   const listing = { bucket, delimiter: "", inclusive: false, limit: PAGE_KEYS, allVersions: true, signal };
   let cursor = request.after;
 
@@ -36,7 +38,7 @@ export async function* listKeyPages(store: Pick<Store, "list">, request: KeyPage
       await beforePage(prefix);
       signal.throwIfAborted();
 
-      const { entries, isTruncated, next }: ListPage = await store.list({ ...listing, prefix, after });
+      const { entries, isTruncated, next }: ListPage = await store.list({ ...listing, prefix, after, skipsUnreadable });
       after = isTruncated ? next : null;
       cursor = after ?? entries.at(-1)?.key ?? cursor;
       yield { prefix, entries, cursor };

@@ -81,7 +81,7 @@ async function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly Liste
   const now = ctx.time.nowMs();
   const isAlive = ({ key, versions }: ListedKey): boolean => {
     const latest = versions[0];
-    if (latest === undefined) return true;
+    if (latest === undefined || latest.isPlaceholder === true) return true;
 
     const tags = latest.tagging === "" ? null : new Map(new URLSearchParams(latest.tagging));
     const subject = { key, sizeBytes: latest.sizeBytes, tags, modTimeMs: latest.modTimeMs };

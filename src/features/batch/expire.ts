@@ -6,7 +6,7 @@
 import { assert } from "#base/core/assert.ts";
 import { isProtected } from "#domain/bucket/object-lock.ts";
 import { actualSize, modTimeMs } from "#domain/object/context/version-info.ts";
-import type { StoredVersion } from "#store/erasure/store.ts";
+import { isPlaceholder, type StoredVersion } from "#store/erasure/store.ts";
 import type { ExpireDefinition, ExpireRule } from "./definition.ts";
 import { isInTime } from "./selection.ts";
 import type { Task, TaskContext, VersionCounter } from "./task.ts";
@@ -25,10 +25,12 @@ export function expireTask(context: TaskContext, { prefix, rules }: ExpireDefini
   context.owner.requireListing(prefix);
 
   return async function* (cursor) {
-    for await (const { key, versions } of context.owner.keys(prefix, cursor)) {
+    for await (const entry of context.owner.keys(prefix, cursor)) {
+      const { key, versions } = entry;
       const mayMatch = (rule: ExpireRule): boolean =>
         versions.length > rule.purge.retainVersions && matchesListed(context, rule, key, versions[0] as Latest);
-      yield { key, visit: rules.some(mayMatch) ? (outcome) => expire(context, rules, key, outcome) : null };
+      const mayBeDue = !isPlaceholder(entry) && rules.some(mayMatch);
+      yield { key, visit: mayBeDue ? (outcome) => expire(context, rules, key, outcome) : null };
     }
   };
 }

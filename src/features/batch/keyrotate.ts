@@ -28,8 +28,10 @@ export function keyrotateTask(context: TaskContext, definition: KeyrotateDefinit
 
   return async function* (cursor) {
     for await (const { key, versions } of context.owner.keys(definition.prefix, cursor)) {
+      // A damaged key may match any filter. Its visit fails, so that the job does not report it as rotated.
       const mayMatch = versions.some(
-        (one) => !one.isDeleteMarker && isInTime(definition.flags.filter, context.record, one.modTimeMs),
+        ({ isPlaceholder, isDeleteMarker, modTimeMs }) =>
+          isPlaceholder === true || (!isDeleteMarker && isInTime(definition.flags.filter, context.record, modTimeMs)),
       );
       yield { key, visit: mayMatch ? (outcome) => rotateKey(context, definition, key, outcome) : null };
     }

@@ -11,7 +11,7 @@ import { planKey, planMoves } from "#domain/bucket/lifecycle-plan.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { belongsTo } from "#domain/object/context/upload-owner.ts";
 import { listKeyPages } from "#domain/object/key-pages.ts";
-import type { UploadRef } from "#store/erasure/store.ts";
+import { isPlaceholder, type UploadRef } from "#store/erasure/store.ts";
 
 const VERSIONS_A_PAUSE = 32;
 
@@ -42,7 +42,8 @@ export async function* searchKeys(ctx: ObjectContext, search: Search, cursor: st
   const request = { bucket: bucket.name, prefixes, after: cursor, signal, beforePage: () => ctx.clock.yieldNow() };
   const pace = new Pace(ctx.clock);
 
-  for await (const page of listKeyPages(ctx.store, request)) {
+  // A key that is missed only expires in a later pass. A listing that fails would stop the rules for all later keys.
+  for await (const page of listKeyPages(ctx.store, { ...request, skipsUnreadable: true })) {
     const below = rules.filter(({ filter }) => filter.prefix.startsWith(page.prefix));
     const due: string[] = [];
     let versions = 0;
@@ -56,6 +57,8 @@ export async function* searchKeys(ctx: ObjectContext, search: Search, cursor: st
       }
 
       versions += entry.versions.length;
+      if (isPlaceholder(entry)) continue; // the key's age is unknown
+
       const args = [below, entry.key, entry.versions, atMs] as const;
       if (planKey(...args).steps.length > 0 || planMoves(...args).length > 0) due.push(entry.key);
     }

@@ -48,7 +48,7 @@ export async function* listVersions(survey: Omit<Survey, "tiers" | "tier">): Asy
       const all = entries.flatMap(({ key, versions }) =>
         versions.map((version, at) => ({ bucket, key, version, isLatest: at === 0 })),
       );
-      yield all.filter(({ version }) => !version.isDeleteMarker);
+      yield all.filter(({ version }) => !version.isDeleteMarker && version.isPlaceholder !== true);
     }
   }
 }

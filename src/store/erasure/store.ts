@@ -229,6 +229,11 @@ export interface ListedKey {
   readonly versions: readonly ListedVersion[];
 }
 
+/** Returns whether an entry stands for a key whose versions are unknown, because its metadata is damaged. */
+export function isPlaceholder({ versions }: ListedKey): boolean {
+  return versions[0]?.isPlaceholder === true;
+}
+
 export interface ListPage {
   /** In byte order. */
   readonly entries: readonly ListedKey[];
@@ -253,6 +258,11 @@ export interface ListRequest {
    */
   readonly limit: number;
   readonly allVersions: boolean;
+  /**
+   * True: a path that the drives cannot read gets a placeholder, and the keys below it are omitted. Only for work that
+   * can safely miss keys. Default: such a path fails the listing.
+   */
+  readonly skipsUnreadable?: boolean | undefined;
   readonly signal: Cancellation;
 }
 

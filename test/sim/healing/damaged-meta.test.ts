@@ -140,12 +140,12 @@ for (let count = 1; count <= DRIVES.length; count++)
     await flushed(store);
     for (const drive of DRIVES.slice(0, count)) damage(disk, drive);
     const page = await walked(pools, ALL);
-    expect(page.entries.map(({ key, versions }) => [key, versions[0]?.isDeleteMarker])).toEqual([
+    expect(page.entries.map(({ key, versions }) => [key, versions[0]?.isPlaceholder === true])).toEqual([
       ["k", count > 2],
       ["other", false],
     ]);
     const shown = await walked(pools, listRequest());
-    expect(shown.entries.map(({ key }) => key)).toEqual(count > 2 ? ["other"] : ["k", "other"]);
+    expect(shown.entries.map(({ key }) => key)).toEqual(["k", "other"]);
     if (count > 2) expect(await getBytes(pools, "k").catch((error: { code: string }) => error.code)).toBe("ReadQuorum");
     const remove = () => deleteKey(pools, "k").then(() => "done", isCorruptMetaError);
     if (count > 1) {

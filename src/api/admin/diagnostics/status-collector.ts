@@ -15,6 +15,7 @@ import { partsOfQueues, type QueueFacts } from "#base/observe/status/queues.ts";
 import type { Finding, StatusFacts, StatusSummary } from "#base/observe/status/status-summary.ts";
 import { evaluateStatus, problemKinds } from "#base/observe/status/status-verdict.ts";
 import type { Clock } from "#base/sys/clock.ts";
+import type { BucketCatalog } from "#domain/bucket/catalog.ts";
 import type { HealthVerdict } from "#features/alerts/alert.ts";
 import type { Replicator } from "#features/replication/replicator.ts";
 import { outboxFacts, targetRows } from "#features/replication/status-rows.ts";
@@ -35,6 +36,7 @@ import { runningMoves } from "#store/move/status-rows.ts";
 import type { NodesSeen } from "../nodes-seen.ts";
 import type { NodeSample, NodeSamples } from "./node-samples.ts";
 import { ObjectBytes } from "./object-bytes.ts";
+import { quotaFindings } from "./quota-findings.ts";
 import { contentsOf, diskToleranceOf, sharedDisksOf } from "./space-facts.ts";
 
 type Fault = NonNullable<NodeSample["faults"]>[number];
@@ -55,6 +57,7 @@ const NOT_ONLINE: readonly DriveRow["state"][] = ["unreachable", "offline", "dam
 
 export interface StatusSources {
   readonly pools: Pools;
+  readonly buckets: Pick<BucketCatalog, "list">;
   readonly healReports: HealReports;
   readonly moves: PoolMoves;
   readonly resizer: Resizer | null;
@@ -130,6 +133,9 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
     level.isBelowBuild ? level.facts(sources.endpoint) : undefined,
   ]);
 
+  // If the size of all objects is known, so is the usage of every bucket.
+  const quotas = objectBytes === null ? await unlessNoQuorum(quotaFindings(pools, sources.buckets)) : null;
+
   const reported = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
   const faults = new Map(reported.map((fault) => [fault.driveId, fault]));
   const drives = sets.map((set) => troubledDrives(sources, set, { spaces: space.fileSystemsOf(set), heal, faults }));
@@ -177,7 +183,7 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
     replication: replication === null ? [] : targetRows(replication),
     stuckQueues: partsOfQueues([...ofNodes, ...outboxes]).map(queueRow),
     stuckLoops: loopRows(sampled),
-    findings: [...findingsOf(sampled), ...quarantine],
+    findings: [...findingsOf(sampled), ...quarantine, ...(quotas ?? [])],
   };
   return { ...evaluateStatus(facts), ...facts };
 }

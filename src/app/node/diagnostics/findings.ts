@@ -4,6 +4,7 @@ import type { Finding } from "#base/observe/status/status-summary.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
 import { KmsWatch } from "#domain/kms/kms-watch.ts";
 import { scrubFindings } from "#store/heal/scrub-findings.ts";
+import { errnoRemedy } from "#store/storage/drive/errno-text.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import type { BuiltNode } from "../assembly/build-node.ts";
 import { certificateFindings } from "../facilities/certificate-findings.ts";
@@ -18,6 +19,7 @@ export function findingsOf(node: BuiltNode, iam: IamStore): Finding[] {
     ...overdueDrives(node),
     ...stuckKeys(node),
     ...unreadableKeys(node),
+    ...unindexedPaths(node),
     ...node.clockAlarm.findings(),
     ...sealedIdentities(iam),
     ...certificateFindings(node.facilities.certificates?.pairs ?? [], node.endpoint, node.clock.nowMs()),
@@ -99,6 +101,16 @@ function unreadableKeys({ store }: BuiltNode): Finding[] {
     headline: "The server has no permission to read some of its files.",
     text: `Drive ${text}.`,
     action: "Give the bucket's folders and files to the server's user with chown -R, and read that key again.",
+  }));
+}
+
+function unindexedPaths({ store }: BuiltNode): Finding[] {
+  const paths = store.drives().flatMap((drive) => drive.unindexedPaths);
+  return paths.map(({ text, errno }) => ({
+    state: "degraded",
+    headline: "The server cannot read some of its files, so listings that need them may fail.",
+    text: `Drive ${text}.`,
+    action: `Move that path out of the drive if it is not sherd's, or else ${errnoRemedy(errno)}. No restart is needed.`,
   }));
 }
 

@@ -17,6 +17,7 @@ export function openStatus(node: BuiltNode, replicator: Replicator, findings: Sa
   const { clock, maintenance } = node;
   return new StatusCollector({
     pools: node.pools,
+    buckets: node.objects.buckets,
     healReports: maintenance.reports,
     moves: maintenance.moves,
     resizer: maintenance.resizer,

@@ -32,6 +32,7 @@ import { Stamps } from "#store/erasure/set/stamps.ts";
 import type { ManagedSet } from "#store/heal/drives/managed-set.ts";
 import { HealQueue } from "#store/heal/heal-queue.ts";
 import { repairKey } from "#store/heal/repair-key.ts";
+import type { ObjectPath } from "#store/storage/drive/drive.ts";
 import { driveOf } from "#store/storage/drive/paths.ts";
 import { GroupSyncs } from "#store/storage/files/group-syncs.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
@@ -95,9 +96,10 @@ export async function assembleStore(
   const background = new BackgroundWork((error) => log.error("background work failed", { message: messageOf(error) }));
   const { queueBudget = memoryBudget().queues } = settings;
   const healQueue = new HealQueue(deps.clockOf?.("repair") ?? clock, log, queueBudget.healBytes);
-  const resources = resourcesOf(deps, settings, deps.damage ?? healQueue, background);
+  const damage = deps.damage ?? healQueue;
+  const resources = resourcesOf(deps, settings, damage, background);
   const syncs = new GroupSyncs(disk);
-  const driveDeps = driveDepsOf(layouts, deps, syncs);
+  const driveDeps = driveDepsOf(layouts, deps, syncs, damage);
 
   const reconnects = new Emitter();
   const peers = deps.peers ?? NO_PEERS;
@@ -305,12 +307,20 @@ function warnAboutUnflushed(slots: readonly DriveSlot[], log: Log): void {
   }
 }
 
-function driveDepsOf(layouts: readonly PoolLayout[], deps: StoreDeps, syncs: GroupSyncs): DriveDeps {
+function driveDepsOf(
+  layouts: readonly PoolLayout[],
+  deps: StoreDeps,
+  syncs: GroupSyncs,
+  damage: DamageSink,
+): DriveDeps {
   const { resizeNote: note } = deps;
   const makePlain: DriveDeps["makePlain"] = async ({ disk, path }) => {
     if (note == null || note.drained.length === 0 || driveOf(path) !== path) return null;
     return await new PlainDrive(disk, path, deps.rng, deps.clock).restore(note);
   };
+
+  // The heal repairs the key from the other drives, or records its loss.
+  const onDamaged = (key: ObjectPath): void => damage.report({ ...key, why: "differs" });
 
   return {
     makePlain,
@@ -324,7 +334,7 @@ function driveDepsOf(layouts: readonly PoolLayout[], deps: StoreDeps, syncs: Gro
     levels: deps.levels,
     commitLog: deps.commitLog,
     deadlineMs: deps.deadlineMs,
-    index: deps.index,
+    index: deps.index && { ...deps.index, onDamaged },
     others: deps.others,
     spans: deps.spans,
     allowRootDrive: deps.allowRootDrive,

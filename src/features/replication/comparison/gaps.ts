@@ -25,6 +25,10 @@ export interface TargetRules {
  * version that only the target has is not a gap.
  */
 export function gapsOf({ key, versions }: ListedKey, rows: readonly RangeRow[], rules: TargetRules): Gap[] {
+  // The target's rules would expire a placeholder because of its date, and so hide that the key is unreadable.
+  const [latest] = versions;
+  if (latest?.isPlaceholder === true) return [{ key, version: latest, kind: "missing" }];
+
   const theirs = new Map(rows.map((row) => [row.id, row]));
 
   // A folder has one version, which a later write on any site replaces.

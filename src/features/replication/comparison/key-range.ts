@@ -12,7 +12,7 @@ import { RemoteError } from "#base/remote/errors.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import type { ObjectContext } from "#domain/object/context/context.ts";
 import { isDisplacedId } from "#domain/object/context/null-versions.ts";
-import type { ListedKey, ListedVersion, ListPage } from "#store/erasure/store.ts";
+import { isPlaceholder, type ListedKey, type ListedVersion, type ListPage } from "#store/erasure/store.ts";
 
 /** The sub-resource of a bucket that selects the call. */
 export const RANGE_QUERY = "x-sherd-range";
@@ -116,7 +116,7 @@ export async function describeRange(
 
   const page = await listRange(objects, { bucket: bucket.name, prefix, after, signal });
   const last = page.isTruncated && compareKeys(page.next, request.last) < 0 ? page.next : request.last;
-  const entries = page.entries.filter(({ key }) => compareKeys(key, last) <= 0);
+  const entries = page.entries.filter((entry) => compareKeys(entry.key, last) <= 0 && !isPlaceholder(entry));
   if (last === request.last && hashOf(entries) === request.hash) return equal;
 
   const keys = entries.map(({ key, versions }) => ({ key, rows: versions.map(rowOf) }));

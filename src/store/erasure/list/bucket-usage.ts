@@ -11,7 +11,7 @@ import { addUsage, type BucketUsage, countsOf, usageOf } from "#store/storage/dr
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { queryDrives } from "../set/query-drives.ts";
 import { readQuorum } from "../set/quorum.ts";
-import type { ListedKey, ListPage, Store } from "../store.ts";
+import { isPlaceholder, type ListedKey, type ListPage, type Store } from "../store.ts";
 import type { BucketUsageFacts } from "./metrics.ts";
 
 /** Lists the first keys of the bucket with all their versions. */
@@ -46,7 +46,7 @@ export async function bucketUsage(
 
   try {
     const { entries, isTruncated } = await page();
-    return isTruncated ? reported : countKeys(entries);
+    return isTruncated ? reported : countKeys(entries.filter((entry) => !isPlaceholder(entry)));
   } catch (error) {
     if (error instanceof QuorumError) return reported;
     throw error;

@@ -18,7 +18,7 @@ import { type IndexedKey, olderVersions, parseIndexed } from "#store/storage/ind
 import type { VersionSummary } from "#store/storage/xl-meta/version-summary.ts";
 import { UndecidedVersion } from "../protocol/reconcile-key.ts";
 import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
-import { isCorruptMetaError, isUnrecoverable, REMAINS } from "../repair/clear-damage.ts";
+import { isCorruptMetaError, isUnrecoverable, PLACEHOLDER } from "../repair/clear-damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { listersOf, queryDrives } from "../set/query-drives.ts";
 import { readQuorum } from "../set/quorum.ts";
@@ -210,7 +210,7 @@ class IndexedPage {
     try {
       return listedVersions(await locateKey(sets, path), this.request.allVersions);
     } catch (error) {
-      if (isCorruptMetaError(error) && (await isUnrecoverable(sets, path))) return REMAINS;
+      if (isCorruptMetaError(error) && (await isUnrecoverable(sets, path))) return PLACEHOLDER;
       if (isRetry || !(error instanceof UndecidedVersion)) throw error;
       // `whenDecided` would do this too, but one key at a time, and with a new page for each.
       await this.options.replayRemovals?.(path);

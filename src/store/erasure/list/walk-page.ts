@@ -10,15 +10,17 @@
 import type { Cancellation } from "#base/core/cancellation.ts";
 import { compareKeys } from "#base/core/key-order.ts";
 import { noop } from "#base/core/noop.ts";
-import type { DriveOutcome, KeyState, ObjectPath } from "#store/storage/drive/drive.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import type { Drive, DriveError, DriveOutcome, KeyState, ObjectPath } from "#store/storage/drive/drive.ts";
 import { groupOf } from "#store/storage/drive/index-page.ts";
 import { decodeKey, ESCAPED, encodeKey, isEscaped, isWholeKey, unescaped } from "#store/storage/drive/key-path.ts";
 import type { VersionSummary } from "#store/storage/xl-meta/version-summary.ts";
 import { readKey } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { combine, isSameReading, listedVersions, locateKey, readPools } from "../read/locate.ts";
-import { isCorruptMetaError, isUnrecoverable, REMAINS } from "../repair/clear-damage.ts";
+import { isCorruptMetaError, isUnrecoverable, PLACEHOLDER } from "../repair/clear-damage.ts";
 import { pagesOnQuorum, smallFolderOnQuorum } from "../set/directory-names.ts";
+import { UnreadablePath, unreadablePathError } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { ListedKey, ListPage, ListRequest } from "../store.ts";
 import { type Item, isInTree, itemsOf, pagesOfItems } from "./folder-items.ts";
@@ -52,6 +54,8 @@ export interface WalkOptions {
   readonly replayRemovals?: (key: ObjectPath) => Promise<void>;
   readonly bucket: string;
   readonly prefix: string;
+  /** See `ListRequest`. */
+  readonly skipsUnreadable?: boolean | undefined;
   readonly signal: Cancellation;
 }
 
@@ -90,7 +94,7 @@ export async function walkPage(options: WalkOptions, request: ListRequest): Prom
 }
 
 function shownOf({ sets, readings }: WalkedKey, all: boolean): readonly VersionSummary[] {
-  return readings.length === 0 ? REMAINS : listedVersions(combine(sets, readings), all);
+  return readings.length === 0 ? PLACEHOLDER : listedVersions(combine(sets, readings), all);
 }
 
 /**
@@ -164,8 +168,8 @@ function walked(key: string, { sets, readings }: DirectoryRead): WalkedKey {
   return { key, sets, readings };
 }
 
-function holdsVersions(read: DirectoryRead): boolean {
-  return read.readings.length === 0 || read.readings.some(mayHaveVersions);
+function holdsVersions({ readings }: Pick<WalkedKey, "readings">): boolean {
+  return readings.length === 0 || readings.some(mayHaveVersions);
 }
 
 function mayHaveVersions({ merged }: KeyReading): boolean {
@@ -251,27 +255,27 @@ class ReadAhead {
 }
 
 async function readDirectory(options: WalkOptions, path: string): Promise<DirectoryRead> {
+  try {
+    return await readKeyAndNames(options, path);
+  } catch (error) {
+    if (options.skipsUnreadable !== true || !(error instanceof UnreadablePath)) throw error;
+    return { sets: [], readings: [], directories: new Set() };
+  }
+}
+
+async function readKeyAndNames(options: WalkOptions, path: string): Promise<DirectoryRead> {
   const directories = new Set<string>();
   let isLarge = false;
   const key: ObjectPath = { bucket: options.bucket, path };
   const own = options.setsOf(key);
-  const reading = Promise.all(
-    own.map((set) =>
-      readKey(set, key, false, async (drive): Promise<DriveOutcome<KeyState>> => {
-        const response = await drive.readWithChildren(key);
-        if (!response.ok) return response;
-        for (const name of response.value.directories) directories.add(name);
-        isLarge ||= response.value.hasMore;
-        return { ok: true, value: response.value.state };
-      }),
-    ),
-  );
-  const readings = await (own.length === 1 ? reading : confirmed(own, key, reading)).catch(
-    async (error: unknown): Promise<readonly KeyReading[]> => {
-      if (isCorruptMetaError(error) && (await isUnrecoverable(own, key))) return [];
-      throw error;
-    },
-  );
+  const readings = await readSets(own, key, async (drive) => {
+    const response = await drive.readWithChildren(key);
+    if (!response.ok) return response;
+
+    for (const name of response.value.directories) directories.add(name);
+    isLarge ||= response.value.hasMore;
+    return { ok: true, value: response.value.state };
+  });
 
   // Keys below this one may be in other sets, and only those show their directories.
   for (const set of options.activeSets) {
@@ -287,6 +291,33 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
     }
   }
   return { sets: own, readings, directories: isLarge ? null : directories };
+}
+
+/**
+ * Reads a key in its set of each pool. Returns no readings if the key is damaged beyond repair. Throws QuorumError,
+ * which gives the cause if drives cannot read the key's files.
+ */
+async function readSets(
+  sets: readonly ErasureSet[],
+  key: ObjectPath,
+  read: (drive: Drive) => Promise<DriveOutcome<KeyState>>,
+): Promise<readonly KeyReading[]> {
+  const failures: DriveError[] = [];
+  const readAndRecord = async (drive: Drive): Promise<DriveOutcome<KeyState>> => {
+    const response = await read(drive);
+    if (!response.ok) failures.push(response.error);
+    return response;
+  };
+
+  try {
+    const reading = Promise.all(sets.map((set) => readKey(set, key, false, readAndRecord)));
+    return await (sets.length === 1 ? reading : confirmed(sets, key, reading));
+  } catch (error) {
+    if (isCorruptMetaError(error) && (await isUnrecoverable(sets, key))) return [];
+
+    const lacksResponses = error instanceof QuorumError && "responses" in error.detail;
+    throw (lacksResponses ? unreadablePathError(key, failures, error.detail) : null) ?? error;
+  }
 }
 
 /**
@@ -383,7 +414,7 @@ async function* walkEscapedItems(
       if (wanted(cursor, items[at]?.start as string)) keys.push(items[at]?.path as string);
     }
     for (const found of await Promise.all(keys.map((path) => readAt(options, path)))) {
-      if (found.readings.some(mayHaveVersions) && wanted(cursor, found.key)) yield found;
+      if (holdsVersions(found) && wanted(cursor, found.key)) yield found;
     }
   }
 }
@@ -402,6 +433,6 @@ function isBehind({ after }: WalkCursor, start: string): boolean {
 async function readAt(options: WalkOptions, path: string): Promise<WalkedKey> {
   const place = { bucket: options.bucket, path };
   const sets = options.setsOf(place);
-  const readings = await Promise.all(sets.map((set) => readKey(set, place)));
+  const readings = await readSets(sets, place, (drive) => drive.read(place));
   return { key: decodeKey(path), sets, readings };
 }

@@ -582,10 +582,11 @@ export class Pools implements Store {
   }
 
   list(request: ListRequest): Promise<ListPage> {
-    const { bucket, prefix, signal } = request;
+    const { bucket, prefix, skipsUnreadable, signal } = request;
     const { replayRemovals } = this;
     const activeSets = this.options.isReadOnly === true ? setsLeft(this.activeSets) : this.activeSets;
-    const keys = { setsOf: (key: ObjectPath) => this.setsOf(key), activeSets, replayRemovals, bucket, prefix, signal };
+    const setsOf = (key: ObjectPath): readonly ErasureSet[] => this.setsOf(key);
+    const keys = { setsOf, activeSets, replayRemovals, bucket, prefix, skipsUnreadable, signal };
     const page = this.tracked(whenDecided(this, null, () => pageOverPools(keys, request, listPage)));
     return this.hasSeveralPools ? namingOfflinePool(this.activeSets, page) : page;
   }

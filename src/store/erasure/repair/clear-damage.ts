@@ -3,7 +3,7 @@
  * drives know what the file held, the key is healed, and the drives then accept the delete.
  *
  * Otherwise the key is unreadable: so many files are corrupt that the other drives, even counting unresponsive ones,
- * have too few copies of any version. Listings show such a key from its index rows, or else as a delete marker. The
+ * have too few copies of any version. Listings show such a key from its index rows, or else as an empty object. The
  * delete removes the remains. Throws DriveError and QuorumError.
  */
 import { present } from "#base/core/assert.ts";
@@ -34,8 +34,13 @@ import { quarantineId, replaceOn } from "./quarantine-version.ts";
 /** The version id under which quarantine keeps data without a readable version. */
 const DAMAGED = "damaged";
 
-/** The listing entry for an unreadable key: one delete marker, so that a client can delete the key. */
-export const REMAINS: readonly VersionSummary[] = [deleteMarkerSummary(NULL_VERSION_ID, 0)];
+/**
+ * The listing entry for an unreadable key: an empty object of 1970, whose download fails. A delete marker would hide
+ * the key, and a mirror would then delete the key's backup.
+ */
+export const PLACEHOLDER: readonly VersionSummary[] = [
+  { ...deleteMarkerSummary(NULL_VERSION_ID, 0), isDeleteMarker: false, isPlaceholder: true },
+];
 
 interface Remnant {
   readonly drive: Drive;

@@ -4,8 +4,16 @@
  */
 import { compareKeys } from "#base/core/key-order.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
-import { type Drive, type DriveOutcome, type NamePage, nameOf, type ObjectPath } from "#store/storage/drive/drive.ts";
+import {
+  type Drive,
+  type DriveError,
+  type DriveOutcome,
+  type NamePage,
+  nameOf,
+  type ObjectPath,
+} from "#store/storage/drive/drive.ts";
 import { DriveListing, PAGE_NAMES } from "#store/storage/drive/name-pages.ts";
+import { unreadablePathError } from "./drive-reasons.ts";
 import type { ErasureSet } from "./erasure-set.ts";
 import { listersOf, pollDrives, queryDrives, WHY_TOO_FEW } from "./query-drives.ts";
 import { readQuorum } from "./quorum.ts";
@@ -102,14 +110,19 @@ function mayVote(set: ErasureSet, position: number, { isRebuilding }: NamePage):
 function askQuorums(sets: readonly ErasureSet[], folder: ObjectPath): Ask {
   const askSet = async (set: ErasureSet, call: Parameters<Ask>[0]): Promise<readonly NamePage[]> => {
     const needed = readQuorum(set.size);
-    const extract = (outcome: DriveOutcome<NamePage>, position: number): NamePage | null =>
-      outcome.ok && mayVote(set, position, outcome.value) ? outcome.value : null;
+    const failures: DriveError[] = [];
+    const extract = (outcome: DriveOutcome<NamePage>, position: number): NamePage | null => {
+      if (!outcome.ok) failures.push(outcome.error);
+      return outcome.ok && mayVote(set, position, outcome.value) ? outcome.value : null;
+    };
     const pages = await queryDrives(set, { needed: listersOf(set), ofAll: false, call, extract });
 
     const responses = pages.length;
     if (responses >= needed) return pages;
+
+    const detail = { responses, needed };
     const explanation = `${responses} of ${needed} needed drives list ${nameOf(folder)}: ${WHY_TOO_FEW}`;
-    throw new QuorumError("ReadQuorum", explanation, { responses, needed });
+    throw unreadablePathError(folder, failures, detail) ?? new QuorumError("ReadQuorum", explanation, detail);
   };
   return async (call) => (await Promise.all(sets.map((set) => askSet(set, call)))).flat();
 }

@@ -2,7 +2,11 @@
  * Summarizes why drives failed, for two audiences: counted by kind for clients, who must never see a server path, and
  * with the drives' own messages for the log (`drives` in the detail of a QuorumError).
  */
-import type { DriveErrorCode } from "#store/storage/drive/drive.ts";
+import { QuorumError } from "#base/core/quorum-error.ts";
+import type { DriveError, DriveErrorCode, ObjectPath } from "#store/storage/drive/drive.ts";
+import { errnoOfPath } from "#store/storage/drive/drive-errors.ts";
+import { errnoText } from "#store/storage/drive/errno-text.ts";
+import { decodeKey } from "#store/storage/drive/key-path.ts";
 
 /** Why one drive did not count for a quorum: a DriveError, or one of two reasons that are not errors. */
 export interface DriveFailure {
@@ -43,4 +47,23 @@ export function reasonsOf(errors: readonly DriveFailure[]): DriveReasons {
 
   const explanation = [...counts].map(([what, count]) => `${count} ${what}`).join(", ");
   return { explanation: `: ${explanation}`, detail: { drives: errors.map(({ message }) => message).join("; ") } };
+}
+
+/** A read has no quorum, and drives that are online have failed to read its file or folder. */
+export class UnreadablePath extends QuorumError {}
+
+/**
+ * Returns the error for a read without a quorum, if drives that are online have failed to read the path. Otherwise
+ * returns null. `detail` is added to the error's own.
+ */
+export function unreadablePathError(
+  { bucket, path }: ObjectPath,
+  failures: readonly DriveError[],
+  detail: QuorumError["detail"],
+): UnreadablePath | null {
+  const errnos = new Set(failures.flatMap((failure) => errnoOfPath(failure) ?? []));
+  if (errnos.size === 0) return null;
+
+  const explanation = `too few drives can read ${bucket}/${decodeKey(path)}: ${[...errnos].map(errnoText).join(", ")}`;
+  return new UnreadablePath("ReadQuorum", explanation, { ...detail, ...reasonsOf(failures).detail });
 }

@@ -12,6 +12,7 @@ const CODES: Readonly<Record<number, DriveErrorCode>> = {
   [Errno.EACCES]: "Denied",
   [Errno.EPERM]: "Denied",
   [Errno.EISDIR]: "Denied",
+  [Errno.ELOOP]: "Denied",
   [Errno.EEXIST]: "Exists",
   [Errno.ENOTEMPTY]: "NotEmpty",
   [Errno.EBADMSG]: "Corrupt",
@@ -22,6 +23,12 @@ export function driveError(endpoint: string, what: string, errno: number): Drive
   return new DriveError(code, `${endpoint}: ${what}: ${errnoText(errno)}`, { endpoint, errno });
 }
 
+/** Returns the errno with which a file or folder could not be used, or null if the whole drive is offline or hung. */
+export function errnoOfPath({ code, detail }: DriveError): number | null {
+  const { errno } = detail;
+  return code !== "Faulty" && typeof errno === "number" ? errno : null;
+}
+
 const OF_PATHS: readonly unknown[] = [
   Errno.EACCES,
   Errno.EPERM,
@@ -30,6 +37,7 @@ const OF_PATHS: readonly unknown[] = [
   Errno.EXDEV,
   Errno.EINVAL,
   Errno.ENAMETOOLONG,
+  Errno.ELOOP,
 ];
 
 /** True if the errno refuses a name or a folder, and so says nothing about the health of the drive. */

@@ -79,7 +79,11 @@ const MEANINGS: Readonly<Record<number, ErrnoDescription>> = {
     remedy: "give the drive a shorter path",
   },
   [Errno.ENOTEMPTY]: { name: "ENOTEMPTY", explanation: "directory not empty", remedy: "check what is at that path" },
-  40: { name: "ELOOP", explanation: "too many levels of symbolic links", remedy: "correct the links of the path" },
+  [Errno.ELOOP]: {
+    name: "ELOOP",
+    explanation: "too many levels of symbolic links",
+    remedy: "correct the links of the path",
+  },
   61: { name: "ENODATA", explanation: "a sector of the disk cannot be read", remedy: CHECK_DISK },
   [Errno.EBADMSG]: { name: "EBADMSG", explanation: "data is corrupt", remedy: CHECK_DISK },
   107: {

@@ -1,16 +1,18 @@
 /**
  * DriveIndex: the lifecycle of one drive's key index. A complete index is opened. Otherwise one is built from the
  * directory tree in the background, while listings walk the directories. An index that is corrupt or cannot be written
- * is rebuilt.
+ * is rebuilt. A complete index may have gaps (index-gaps.ts).
  *
  * A note in `.minio.sys/tmp` ties the index to this tree: "clean" after a clean shutdown, "open" while the server
  * runs. MinIO empties that directory at startup, so an index that missed MinIO's writes is never used.
  */
+import { present } from "#base/core/assert.ts";
+import { type Backoff, delayAfter } from "#base/core/backoff.ts";
 import type { Clock } from "#base/sys/clock.ts";
 import { type Disk, Ignore, step } from "#base/sys/disk.ts";
 import { type TableChange, TableError, type Tables } from "#base/sys/ordered-table.ts";
 import type { CommitSink } from "../commit/commit-sink.ts";
-import type { ObjectPath, Stamp } from "../drive/drive.ts";
+import { nameOf, type ObjectPath, type Stamp } from "../drive/drive.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import type { IndexListRequest, IndexPage } from "../drive/index-page.ts";
 import { decodeKey } from "../drive/key-path.ts";
@@ -18,13 +20,15 @@ import { indexPath, SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { BucketUsage } from "../drive/usage.ts";
 import type { FoundMeta } from "../xl-meta/xl-meta.ts";
 import { BuildPace } from "./build-pace.ts";
-import { buildIndex, type Tree, TreeFailed } from "./index-build.ts";
+import { type BuildOptions, buildIndex, buildPath, type Tree, TreeFailed } from "./index-build.ts";
+import { type Gap, IndexGaps } from "./index-gaps.ts";
 import { listIndex } from "./index-list.ts";
 import { indexRow } from "./index-row.ts";
 import { KeyIndex } from "./key-index.ts";
 import type { RowCache } from "./row-cache.ts";
 
 const RETRY_MS = 30_000;
+const GAP_RETRY: Backoff = { firstMs: 1_000, maxMs: RETRY_MS };
 export const COMPLETE = "complete";
 const BUILT_TO = "built-to";
 /** The number of keys that the build has found up to BUILT_TO. It only shows progress. */
@@ -48,6 +52,8 @@ export interface IndexOptions {
   readonly warn: (message: string) => void;
   /** Whether clients are being served. A build yields to them. Default: never. */
   readonly hasClients?: () => boolean;
+  /** Called when a build finds an xl.meta that cannot be decoded. */
+  readonly onDamaged?: (key: ObjectPath) => void;
 }
 
 export interface DriveIndexOptions extends IndexOptions {
@@ -65,6 +71,8 @@ export interface DriveIndexOptions extends IndexOptions {
 export class DriveIndex implements CommitSink {
   private index: KeyIndex | null = null;
   private isComplete = false;
+  /** The gaps of the current index, or of the last one. */
+  private indexGaps: IndexGaps | null = null;
   private note = "";
 
   private isBegun = false;
@@ -104,13 +112,14 @@ export class DriveIndex implements CommitSink {
 
     this.lastSequence = Number(this.index.position());
     this.isComplete = this.index.getNote(COMPLETE) === "yes";
+    this.indexGaps = new IndexGaps(this.index);
   }
 
   /** Marks the index as open, once all missed changes have been replayed. Starts a build if the index is incomplete. */
   async begin(): Promise<void> {
     this.isBegun = true;
     await this.writeNote("open");
-    if (!this.isComplete) this.startBuilding();
+    if (!this.isComplete || this.gaps.length > 0) this.startBuilding();
   }
 
   /**
@@ -155,7 +164,7 @@ export class DriveIndex implements CommitSink {
 
   /** Whether a build is running that is worth waiting for. */
   get isAdvancing(): boolean {
-    return this.isBuilding && !this.isStalled;
+    return this.isBuilding && !this.isStalled && !this.isComplete;
   }
 
   /** How far the build has got. Null unless it is advancing. */
@@ -167,7 +176,17 @@ export class DriveIndex implements CommitSink {
     return { keys, keysPerSecond: Math.round((keys - keysBefore) / seconds) };
   }
 
-  /** Resolves when no build is running. */
+  /** The paths that the build could not read. */
+  get gaps(): readonly Gap[] {
+    return this.indexGaps?.all ?? [];
+  }
+
+  /** Returns whether the index may lack keys of the bucket, although the build is complete. */
+  hasGapIn(bucket: string): boolean {
+    return this.indexGaps?.isIn(bucket) === true;
+  }
+
+  /** Resolves when no build is running, and no gap is left. */
   async settled(): Promise<void> {
     await this.building;
   }
@@ -227,14 +246,18 @@ export class DriveIndex implements CommitSink {
   // ---- queries; null = no complete index, or one that is too far behind
 
   /**
-   * Lists one page, or returns null if the index is unavailable. `doubts`: returns the keys in doubt at the moment of
-   * the page.
+   * Lists one page, or returns null if the index is unavailable or has a gap there. `doubts`: returns the keys in doubt
+   * at the moment of the page.
    */
   list(request: IndexListRequest, doubts: () => readonly string[]): Promise<IndexPage | null> {
-    return this.consult((index) => listIndex(index, request, doubts()));
+    return this.consult((index) => {
+      const page = listIndex(index, request, doubts());
+      return this.indexGaps?.affects(request, page) === true ? null : page;
+    });
   }
 
   usage(...buckets: readonly string[]): Promise<BucketUsage | null> {
+    if (buckets.some((bucket) => this.hasGapIn(bucket))) return Promise.resolve(null);
     return this.query((index) => index.usage(...buckets));
   }
 
@@ -404,13 +427,14 @@ export class DriveIndex implements CommitSink {
     });
   }
 
-  /** Builds until the index is complete. Resumes after a drive error; starts over after a table error. */
+  /** Builds until the index is complete and has no gaps. Resumes after a drive error; starts over after a table error. */
   private async build(): Promise<void> {
     const { signal } = this.stopping;
     while (!signal.aborted) {
       try {
         await this.closeLost();
-        await this.buildOnce();
+        if (!this.isComplete) await this.buildOnce();
+        await this.closeGaps();
         if (this.isComplete) return;
       } catch (error) {
         if (signal.aborted) return;
@@ -431,17 +455,46 @@ export class DriveIndex implements CommitSink {
     this.index ??= await this.create();
     const { index } = this;
 
+    const keysBefore = Number(index.getNote(BUILT_KEYS) ?? 0);
+    this.built = { keys: keysBefore, keysBefore, resumedMs: this.options.clock.elapsedMs() };
+    await buildIndex(this.buildOptionsOf(index, present(this.indexGaps, "the gaps of an index")));
+
+    index.setNote(COMPLETE, "yes");
+    await index.flushed();
+    if (this.index === index) this.isComplete = true;
+  }
+
+  /** Walks the gaps of a complete index again and again, until none is left or the index is lost. */
+  private async closeGaps(): Promise<void> {
+    const { index, indexGaps } = this;
+    if (index === null || indexGaps === null) return;
+
+    for (let attempt = 1; this.gaps.length > 0; attempt++) {
+      await this.pause(delayAfter(GAP_RETRY, attempt));
+      this.stopping.signal.throwIfAborted();
+
+      for (const gap of indexGaps.retryable) {
+        if (this.index !== index) return;
+        await buildPath(this.buildOptionsOf(index, indexGaps), gap);
+        indexGaps.close(gap);
+      }
+    }
+  }
+
+  private buildOptionsOf(index: KeyIndex, gaps: IndexGaps): BuildOptions {
     const pace = new BuildPace(this.options.hasClients ?? (() => false));
     let startedMs = this.options.clock.elapsedMs();
-    const keysBefore = Number(index.getNote(BUILT_KEYS) ?? 0);
-    this.built = { keys: keysBefore, keysBefore, resumedMs: startedMs };
-
-    await buildIndex({
+    return {
       tree: this.options.tree,
       rowCache: this.options.rowCache,
       position: index.getNote(BUILT_TO) ?? "",
       signal: this.stopping.signal,
       stepSize: () => pace.stepSize,
+      onDamaged: (key) => this.options.onDamaged?.(key),
+      onGap: (path, errno) => {
+        if (!gaps.add(path, errno)) return;
+        this.options.warn(`${this.options.endpoint}: key index: cannot read ${nameOf(path)}: ${errnoText(errno)}`);
+      },
       begin: () => {
         this.touched = new Set();
         startedMs = this.options.clock.elapsedMs();
@@ -451,9 +504,11 @@ export class DriveIndex implements CommitSink {
         this.touched = null;
         if (this.index !== index) throw new TableError("Io", "the key index was lost while it was being built");
         index.found(rows.filter((row: TableChange) => !touched.has(`${row.group}/${row.key}`)));
-        index.setNote(BUILT_TO, position);
-        this.built.keys += rows.length;
-        index.setNote(BUILT_KEYS, String(this.built.keys));
+        if (!this.isComplete) {
+          index.setNote(BUILT_TO, position);
+          this.built.keys += rows.length;
+          index.setNote(BUILT_KEYS, String(this.built.keys));
+        }
         this.isStalled = false;
 
         await index.backpressure();
@@ -461,11 +516,7 @@ export class DriveIndex implements CommitSink {
         await this.pause(pace.endStep(stepMs));
         await this.waitForRoom();
       },
-    });
-
-    index.setNote(COMPLETE, "yes");
-    await index.flushed();
-    if (this.index === index) this.isComplete = true;
+    };
   }
 
   private async waitForRoom(): Promise<void> {
@@ -484,6 +535,7 @@ export class DriveIndex implements CommitSink {
     made.note([], BigInt(this.lastSequence));
     made.setNote(IDENTITY, this.options.newIdentity());
     this.index = made;
+    this.indexGaps = new IndexGaps(made);
     await this.writeNote("open");
     return made;
   }

@@ -1,13 +1,14 @@
 /**
  * Builds a key index from its drive's directory tree. The walk has a fixed order, is throttled, and can resume where it
  * stopped. A key that changes during a step is omitted from that step, because the change supplies the newer row. A
- * drive error ends the walk.
+ * path that cannot be read is reported and skipped. The walk ends early only if the whole drive fails.
  */
 import { compareKeys } from "#base/core/key-order.ts";
 import type { TableChange } from "#base/sys/ordered-table.ts";
 import type { DriveError, DriveOutcome, KeyWithChildren, NamePage, ObjectPath } from "../drive/drive.ts";
+import { errnoOfPath } from "../drive/drive-errors.ts";
 import { readMeta, versionsIn } from "../xl-meta/xl-meta.ts";
-import { indexRow } from "./index-row.ts";
+import { indexRow, isOfReadableFile } from "./index-row.ts";
 import type { RowCache } from "./row-cache.ts";
 
 /** The drive interface that the build reads from. */
@@ -29,17 +30,17 @@ export interface BuildOptions {
    */
   begin(): void;
   end(rows: readonly TableChange[], position: string): Promise<void>;
+  /** Called for a key whose xl.meta cannot be decoded. */
+  onDamaged(key: ObjectPath): void;
+  /** Called for a path that cannot be read. The walk omits its key and all keys below it. */
+  onGap(path: ObjectPath, errno: number): void;
   /** The position at which an earlier build stopped; "" = the beginning. */
   readonly position: string;
   readonly signal: AbortSignal;
 }
 
 /** Thrown when the drive fails. The build later resumes from its position. */
-export class TreeFailed extends Error {
-  constructor(readonly error: DriveError) {
-    super(error.message);
-  }
-}
+export class TreeFailed extends Error {}
 
 /** Walks the whole tree, and resolves at its end. Throws TreeFailed, and when `signal` is aborted. */
 export async function buildIndex(options: BuildOptions): Promise<void> {
@@ -47,13 +48,23 @@ export async function buildIndex(options: BuildOptions): Promise<void> {
   const doneBucket = at < 0 ? options.position : options.position.slice(0, at);
   const donePath = at < 0 ? "" : options.position.slice(at + 1);
 
-  const buckets = [...requireOk(await options.tree.buckets())].sort(compareKeys);
-  for (const bucket of buckets) {
+  const buckets = await options.tree.buckets();
+  if (!buckets.ok) throw new TreeFailed(buckets.error.message);
+
+  for (const bucket of buckets.value.toSorted(compareKeys)) {
     const order = compareKeys(bucket, doneBucket);
     if (order < 0) continue;
     const done = order === 0 ? donePath.split("/").filter(Boolean) : [];
     await walkPages(options, { bucket, path: "" }, done);
   }
+}
+
+/** Walks one path and everything below it. An empty path is the whole bucket. Throws like `buildIndex`. */
+export async function buildPath(options: BuildOptions, { bucket, path }: ObjectPath): Promise<void> {
+  if (path === "") return await walkPages(options, { bucket, path }, []);
+
+  const nameAt = path.lastIndexOf("/") + 1;
+  await walk(options, bucket, { base: path.slice(0, nameAt), names: [path.slice(nameAt)], done: [] });
 }
 
 /** Walks a directory of any size. */
@@ -63,7 +74,8 @@ async function walkPages(options: BuildOptions, folder: ObjectPath, done: readon
 
   for await (const page of options.tree.pages(folder, done[0] ?? "")) {
     options.signal.throwIfAborted();
-    await walk(options, folder.bucket, { base, names: requireOk(page).names, done: [] });
+    if (page.ok) await walk(options, folder.bucket, { base, names: page.value.names, done: [] });
+    else skip(options, folder, page.error);
   }
 }
 
@@ -95,11 +107,21 @@ async function walk(options: BuildOptions, bucket: string, level: Level): Promis
     const rows: TableChange[] = [];
     // Null: too many for one listing.
     const below: (readonly string[] | null)[] = [];
-    for (const [i, readWithChildren] of results.entries()) {
-      const { state, directories, hasMore } = requireOk(readWithChildren);
+    for (const [i, result] of results.entries()) {
       const key = { bucket, path: base + (group[i] as string) };
-      if (state.meta !== null) rows.push(indexRow(key, readMeta(state.meta), state.stamp, options.rowCache));
+      if (!result.ok) {
+        skip(options, key, result.error);
+        below.push([]);
+        continue;
+      }
+
+      const { state, directories, hasMore } = result.value;
       below.push(hasMore ? null : withoutDataDirs(directories, state.meta));
+      if (state.meta === null) continue;
+
+      const row = indexRow(key, readMeta(state.meta), state.stamp, options.rowCache);
+      rows.push(row);
+      if (!isOfReadableFile(row.value)) options.onDamaged(key);
     }
 
     // The position stays at the first name of the step until everything below these names is done.
@@ -122,7 +144,9 @@ function withoutDataDirs(directories: readonly string[], meta: Uint8Array | null
   return own === undefined ? directories : directories.filter((name) => !own.has(name));
 }
 
-function requireOk<T>(outcome: DriveOutcome<T>): T {
-  if (!outcome.ok) throw new TreeFailed(outcome.error);
-  return outcome.value;
+/** Reports a path that cannot be read. Throws TreeFailed if the error concerns the whole drive. */
+function skip(options: BuildOptions, path: ObjectPath, error: DriveError): void {
+  const errno = errnoOfPath(error);
+  if (errno === null) throw new TreeFailed(error.message);
+  options.onGap(path, errno);
 }

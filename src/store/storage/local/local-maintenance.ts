@@ -123,6 +123,7 @@ export class LocalMaintenance implements DriveMaintenance {
 
   async indexRange(request: IndexRangeRequest, withRows: boolean): Promise<DriveOutcome<IndexRangeResponse | null>> {
     const { index } = this.options;
+    if (index?.hasGapIn(request.bucket) === true) return good(null);
     return good((await index?.consult((keys) => hashRange(keys, request, withRows))) ?? null);
   }
 

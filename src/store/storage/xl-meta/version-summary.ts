@@ -25,6 +25,11 @@ export interface VersionSummary {
   readonly owner: string;
   /** URL-encoded tags. Lifecycle rules filter by them without reading the key. */
   readonly tagging: string;
+  /**
+   * Marks the placeholder for a key whose metadata is damaged beyond repair. Its other fields are made up, so nothing
+   * may be decided by them. An index row never has it.
+   */
+  readonly isPlaceholder?: true;
 }
 
 /**
