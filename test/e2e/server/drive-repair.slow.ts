@@ -19,6 +19,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { IS_LONG } from "../../support/long-form.ts";
 import { PROGRAM } from "../../support/program.ts";
+import { ONE_PROCESS } from "../../support/server.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { admin } from "../resize/stores.ts";
@@ -130,6 +131,28 @@ test("a single drive with a truncated log serves the rest, and reports the loss 
   expect(await stateOf(second)).toBe("data-lost");
   expect((await sherd("drive", "repair", "--acknowledge", "./short")).code).toBe(0);
   await waitFor("the status to be safe", async () => (await stateOf(second)) === "safe");
+});
+
+test("a set whose logs were all repaired needs no --accept-loss, even after the loss was acknowledged", async () => {
+  const drives = [1, 2, 3, 4].map((number) => `./all${number}`);
+  const options = { cwd, endpoints: drives, env: ONE_PROCESS };
+  await using first = await ServerProcess.start(options);
+  await first.client.put("/repair", "");
+  for (let i = 0; i < 10; i++) await first.client.put(`/repair/key-${i}`, `object ${i}.`);
+  await first.kill();
+
+  for (const drive of drives) {
+    const segment = join(cwd, drive, ".minio.sys/sherd/log/segment-0");
+    const bytes = readFileSync(segment);
+    const middle = bytes.indexOf("key-5");
+    writeFileSync(segment, bytes.fill(0, middle, middle + 1));
+
+    await sherd("drive", "repair", drive);
+    expect((await sherd("drive", "repair", "--acknowledge", drive)).code).toBe(0);
+  }
+
+  await using second = await ServerProcess.start(options);
+  expect((await second.client.get("/repair/key-1")).text).toBe("object 1.");
 });
 
 test("a single drive with a hole in its log serves no stale object before the repair", async () => {

@@ -202,3 +202,13 @@ test("more unreadable files than the index records are all indexed once they can
   await drive?.indexed();
   expect(await outcomeOf(store, {})).toEqual(keys);
 });
+
+test("a client that keeps asking for a file with a bad sector does not take the only drive offline", async () => {
+  const { disk, open } = await drivesWith(["bad", "good"], 1, 0);
+  await using store = await open();
+  disk.fail({ prefix: "/d1/bucket/bad/xl.meta", effect: Errno.EIO });
+
+  for (let i = 0; i < 20; i++) expect(await getBytes(store.pools, "bad").catch(({ code }) => code)).toBe("ReadQuorum");
+  expect(store.states).toEqual(["/d1 suspect"]);
+  expect(await getBytes(store.pools, "good")).toEqual(BODY);
+});

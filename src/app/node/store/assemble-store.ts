@@ -96,10 +96,9 @@ export async function assembleStore(
   const background = new BackgroundWork((error) => log.error("background work failed", { message: messageOf(error) }));
   const { queueBudget = memoryBudget().queues } = settings;
   const healQueue = new HealQueue(deps.clockOf?.("repair") ?? clock, log, queueBudget.healBytes);
-  const damage = deps.damage ?? healQueue;
-  const resources = resourcesOf(deps, settings, damage, background);
+  const resources = resourcesOf(deps, settings, deps.damage ?? healQueue, background);
   const syncs = new GroupSyncs(disk);
-  const driveDeps = driveDepsOf(layouts, deps, syncs, damage);
+  const driveDeps = driveDepsOf(layouts, deps, syncs, resources.damage);
 
   const reconnects = new Emitter();
   const peers = deps.peers ?? NO_PEERS;

@@ -23,6 +23,12 @@ export function driveError(endpoint: string, what: string, errno: number): Drive
   return new DriveError(code, `${endpoint}: ${what}: ${errnoText(errno)}`, { endpoint, errno });
 }
 
+/** Like `driveError`, for a failed read of one file. Its `detail.file` tells one bad file from a failing drive. */
+export function fileReadError(endpoint: string, file: string, errno: number): DriveError {
+  const { code, message, detail } = driveError(endpoint, `read ${file}`, errno);
+  return new DriveError(code, message, { ...detail, file });
+}
+
 /** Returns the errno with which a file or folder could not be used, or null if the whole drive is offline or hung. */
 export function errnoOfPath({ code, detail }: DriveError): number | null {
   const { errno } = detail;

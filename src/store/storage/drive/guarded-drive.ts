@@ -110,6 +110,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   /** True from `takeOffline` until `attach`. */
   private isOut = false;
   private failures = 0;
+  /** The files whose reads are among these failures. */
+  private readonly failedFiles = new Set<string>();
   private inFlight = 0;
   /** Calls that have missed their deadline and still use the caller's buffers. */
   private overdue = 0;
@@ -543,6 +545,14 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
       this.failures = 0;
       if (this.health === "suspect") this.setState("ok");
       return;
+    }
+
+    // One bad file can make the drive suspect. But a client that retries its read must not take the drive offline.
+    const { file } = error.detail;
+    if (this.failures === 0) this.failedFiles.clear();
+    if (typeof file === "string") {
+      if (this.failedFiles.has(file) && this.failures >= SUSPECT_AFTER) return;
+      this.failedFiles.add(file);
     }
 
     this.failures++;

@@ -8,7 +8,7 @@ import { type Disk, Errno, Ignore, step } from "#base/sys/disk.ts";
 import { type DirectoryEntry, parseEntries, stat } from "#base/sys/disk-queries.ts";
 import type { Rng } from "#base/sys/rng.ts";
 import { type Change, DriveError, type DriveOutcome, type NewDirectory, type ObjectPath } from "../drive/drive.ts";
-import { driveError } from "../drive/drive-errors.ts";
+import { driveError, fileReadError } from "../drive/drive-errors.ts";
 import type { DriveSpace } from "../drive/drive-space.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { ESCAPED, ESCAPED_FOLDER, escapedFolder, isEscaped, storedAs } from "../drive/key-path.ts";
@@ -185,7 +185,7 @@ export class DriveFiles {
     const path = `${this.objectDirectory(key)}/xl.meta`;
     const { error, results } = await this.disk.run([step.readFile(path, into)]);
     if (error === 0) return good(results[0] ?? -1);
-    return NOTHING_TO_COPY.includes(error) ? good(-1) : bad(this.error(`read ${path}`, error));
+    return NOTHING_TO_COPY.includes(error) ? good(-1) : bad(fileReadError(this.endpoint, path, error));
   }
 
   private readNow(path: string): Uint8Array | null | undefined {
@@ -222,7 +222,7 @@ export class DriveFiles {
     if (error === 0) return good(null);
     if (failedStep !== 1) return bad(this.unmounted(error));
     if (error === Errno.ENOTDIR) return await this.absent();
-    if (error !== Errno.E2BIG || size > META_BYTES_MAX) return bad(this.error(`read ${path}`, error));
+    if (error !== Errno.E2BIG || size > META_BYTES_MAX) return bad(fileReadError(this.endpoint, path, error));
     return await this.readLarge(path, size + 4096);
   }
 
@@ -245,7 +245,7 @@ export class DriveFiles {
     if (error === Errno.E2BIG && (results[0] ?? 0) < META_BYTES_MAX) {
       return await this.readLarge(path, (results[0] ?? 0) + 65_536); // the file has grown since
     }
-    return bad(this.error(`read ${path}`, error));
+    return bad(fileReadError(this.endpoint, path, error));
   }
 
   /** Lists a directory whole. Not for one that may have keys, which can be millions. */

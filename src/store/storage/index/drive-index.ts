@@ -427,7 +427,7 @@ export class DriveIndex implements CommitSink {
     });
   }
 
-  /** Builds until the index is complete and has no gaps. Resumes after a drive error; starts over after a table error. */
+  /** Builds until the index has every key. Resumes after a drive error; starts over after a table error. */
   private async build(): Promise<void> {
     const { signal } = this.stopping;
     while (!signal.aborted) {
