@@ -19,10 +19,6 @@ import { BUCKET, CREDENTIALS, type Server, Site } from "./site.ts";
 
 export const TIER = "COLD";
 const PORT = 443;
-const OPTIONS = readOptions(
-  { flags: new Map(), ignored: [] },
-  { SHERD_ROOT_USER: CREDENTIALS.accessKey, SHERD_ROOT_PASSWORD: CREDENTIALS.secretKey },
-);
 
 interface Parts extends Features {
   readonly store: OpenedStore;
@@ -40,6 +36,8 @@ export interface ListedVersion {
 }
 
 export class Deployment extends Site {
+  /** Another root counts from the next start, and only for the operator: the clients keep CREDENTIALS. */
+  root: User = CREDENTIALS;
   private readonly assembled = new WeakMap<NodeProcess, Parts>();
   private readonly envelope = new InstantEnvelope(this.cluster.codec, this.cluster.rng);
 
@@ -66,6 +64,12 @@ export class Deployment extends Site {
 
     await this.do(Promise.all(down.map((node) => node.start())));
     await this.open();
+  }
+
+  async restart(): Promise<void> {
+    this.stop();
+    await this.cluster.time.pass(1_000);
+    await this.resume();
   }
 
   // ---- clients
@@ -142,7 +146,7 @@ export class Deployment extends Site {
     operation: string,
     more: { query?: Record<string, string>; json?: unknown; sealed?: unknown; by?: User } = {},
   ): Promise<WholeResponse> {
-    const { query = {}, json, sealed, by = CREDENTIALS } = more;
+    const { query = {}, json, sealed, by = this.root } = more;
     const plain = sealed instanceof Buffer ? sealed : Buffer.from(JSON.stringify(sealed ?? json) ?? "");
     const body = sealed === undefined ? plain : await this.envelope.seal(by.secretKey, plain);
     return await this.do(this.clientOf(by).call({ method, path: `/minio/admin/v3/${operation}`, query, body }));
@@ -150,7 +154,7 @@ export class Deployment extends Site {
 
   /** As `mc admin replicate add`, with this site first. */
   async join(others: readonly Deployment[]): Promise<void> {
-    const addresses = [this, ...others].map(({ name }) => ({ ...CREDENTIALS, name, endpoints: `https://${name}` }));
+    const addresses = [this, ...others].map(({ name, root }) => ({ ...root, name, endpoints: `https://${name}` }));
     await this.admin("PUT", "site-replication/add", { sealed: addresses });
   }
 
@@ -199,7 +203,9 @@ export class Deployment extends Site {
     const process = node.process as NodeProcess;
     const store = { ...process.store, timeKeeper: { time: new CautiousTime(process.clock) } } as OpenedStore;
     const joined = { store, peerNodes: null, scheme: "https", port: PORT } as const;
-    const built = buildNode(OPTIONS, this.facilitiesOf(node, process), joined);
+    const environment = { SHERD_ROOT_USER: this.root.accessKey, SHERD_ROOT_PASSWORD: this.root.secretKey };
+    const options = readOptions({ flags: new Map(), ignored: [] }, environment);
+    const built = buildNode(options, this.facilitiesOf(node, process), joined);
     const features = await this.do(this.openFeatures(built, node));
     this.assembled.set(process, { ...features, store });
 
