@@ -137,7 +137,7 @@ async function commitContent(
       kind: "put",
       versionId,
       staged,
-      modTimeNs: request.modTimeNs,
+      modTimeNs: write.isVersioned() ? undefined : request.modTimeNs,
       metaUsr: userMetadata(request.metadata, { etag: etag.stored, tagging, storageClass, lock }),
       metaSys,
     };

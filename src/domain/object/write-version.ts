@@ -4,7 +4,7 @@
  * restores only change where a version's data are. They commit in `erasure/`, and no hook sees them.
  */
 
-import { present } from "#base/core/assert.ts";
+import { assert, present } from "#base/core/assert.ts";
 import { QuorumError } from "#base/core/quorum-error.ts";
 import { type Bucket, isReplaced } from "#domain/bucket/catalog.ts";
 import { LOCK_MODE_KEY } from "#domain/bucket/object-lock.ts";
@@ -152,6 +152,7 @@ export class VersionWrite {
           if (requested === null) return null;
 
           lookup = (versionId) => (current?.versionId === versionId ? current : versionOf(versionId));
+          assert(this.mayHaveItsTime(requested), "only a replica's sender chooses a time in a versioned bucket");
           const change = this.forSender(requested, versionOf);
           kind = isTombstone(change) ? "delete-version" : change.kind;
           if (change.kind === "patch") this.requireRecalled(change, versionOf);
@@ -177,6 +178,19 @@ export class VersionWrite {
     return change;
   }
 
+  /**
+   * Whether the change may have the time that it names, if any. Lifecycle counts a version's noncurrent days from the
+   * time of its successor, so a client that chose that time could destroy old versions without the permission to delete.
+   * A sender's choice is authorized by `changeBy`, and the server only keeps the times of versions that it has.
+   */
+  private mayHaveItsTime(change: VersionChange): boolean {
+    if (change.kind !== "put" && change.kind !== "delete-marker") return true;
+    if (change.modTimeNs === undefined || isTombstone(change)) return true;
+
+    const { by, origin } = this.target;
+    return by.sender !== undefined || origin === "server" || !this.isVersioned();
+  }
+
   private forSender(change: VersionChange, versionOf: VersionLookup): VersionChange {
     const { key, by } = this.target;
     if (by.sender === undefined) return change;
@@ -198,7 +212,8 @@ export class VersionWrite {
     return this.ctx.hooks.beforeCommit({ bucket, key, by, origin, cause, change, versionOf });
   }
 
-  private isVersioned(): boolean {
+  /** Whether the bucket has versioning now, enabled or suspended. That can change while a body is on its way. */
+  isVersioned(): boolean {
     return this.currentBucket().versioning.status !== "";
   }
 

@@ -133,8 +133,10 @@ function agedBy(change: VersionChange, { bucket, key, versionOf, nowMs }: Locked
   const { modTimeNs } = change;
   if (modTimeNs === undefined || nowMs - Number(modTimeNs / 1_000_000n) < LATE_MS) return null;
 
-  const countsDays = ({ isEnabled, filter, noncurrent, markerDays }: LifecycleRule): boolean =>
-    isEnabled && key.startsWith(filter.prefix) && (noncurrent?.days ?? markerDays) !== null;
+  const countsDays = ({ isEnabled, filter, noncurrent, markerDays, expiration }: LifecycleRule): boolean => {
+    const allVersionsDays = expiration?.allVersions === true ? expiration.days : null;
+    return isEnabled && key.startsWith(filter.prefix) && (noncurrent?.days ?? markerDays ?? allVersionsDays) !== null;
+  };
   if (!bucket.lifecycle.some(countsDays)) return null;
 
   return versionOf.all().find((version) => !version.isPurged && version.modTimeNs <= modTimeNs) ?? null;

@@ -226,7 +226,7 @@ export interface LongWrite {
 
 // ---- put-object.ts: putObject
 export interface PutObjectRequest extends ObjectTarget, NewMetadata, LongWrite {
-  /** The version's time. By default it is the time of the write. */
+  /** The version's time, if the bucket has never had versioning. Otherwise, and by default, the time of the write. */
   readonly modTimeNs?: bigint;
   readonly body: ObjectBody;
   readonly conditions: Conditions;
