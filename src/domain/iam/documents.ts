@@ -284,6 +284,37 @@ export function tokenPolicies(claims: JsonObject): readonly string[] | null {
   return isObject(claim) ? policyNames(textOf(claim["names"])) : null;
 }
 
+/**
+ * Marks the key of a provider's identity that has no other claim to show it, such as a certificate's. Its value is an
+ * empty object, so it is neither a condition key nor part of audit entries.
+ */
+const PROVIDER_CLAIM = "sherd-provider";
+const PROVIDER_CLAIMS = ["sub", "iss", "roleArn", "ldapUser", PROVIDER_CLAIM];
+
+/** Whether the claims are those of an identity that a provider vouches for. */
+export function hasProviderClaims(claims: JsonObject): boolean {
+  return PROVIDER_CLAIMS.some((claim) => claim in claims);
+}
+
+/** Returns the claims, with PROVIDER_CLAIM unless they show already that they are those of a provider's identity. */
+export function asProviderClaims(claims: JsonObject): JsonObject {
+  return hasProviderClaims(claims) ? claims : { ...claims, [PROVIDER_CLAIM]: {} };
+}
+
+/** The claim of a session with its time of issue, as `{ms: 1700000000000}`. Also an object. */
+export const ISSUED_CLAIM = "sherd-issued";
+
+/** Returns when a session was issued, in ms since 1970. For a session of MinIO, that is when it was stored. */
+export function issuedMsOf(session: StoredIdentity): number {
+  const claim = claimsOf(session)[ISSUED_CLAIM];
+  return isObject(claim) && typeof claim["ms"] === "number" ? claim["ms"] : Number(session.updatedNs / 1_000_000n);
+}
+
+/** Records a session's time of issue in its claims. Call it before `updatedNs` is replaced. */
+export function withIssueTime(session: StoredIdentity): StoredIdentity {
+  return { ...session, claims: { ...claimsOf(session), [ISSUED_CLAIM]: { ms: issuedMsOf(session) } } };
+}
+
 /** Whether a parsed JSON value is an object, and not null or an array. */
 export function isObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);

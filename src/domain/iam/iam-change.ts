@@ -36,6 +36,7 @@ import {
   mappingPath,
   policyPath,
 } from "./iam-state.ts";
+import { requireOwnName } from "./key-parent.ts";
 import type { RootCredentials } from "./principals.ts";
 import {
   type Author,
@@ -93,14 +94,19 @@ export class IamChange implements IamWriter {
   }
 
   /**
-   * Stores an identity. Throws IamError if a new identity would exceed a limit, and WriteConflict if another node has
-   * changed the document.
+   * Stores an identity. Throws IamError if a new identity would exceed a limit or take another's name (key-parent.ts),
+   * and WriteConflict if another node has changed the document.
    */
   async putIdentity(kind: IdentityKind, wanted: StoredIdentity): Promise<void> {
     const { accessKey, parentUser } = wanted;
     const before = this.state.identities[kind].get(accessKey);
     if (before === undefined) this.requireRoom(kind, parentUser);
     else this.written.revokes = true;
+
+    // Another site's key can arrive before its user.
+    if (before === undefined && this.author?.isOtherSite !== true) {
+      requireOwnName(this.state, this.options.root.accessKey, kind === "user", wanted);
+    }
 
     const name = { type: "identity", kind, name: accessKey } as const;
     const identity = this.withRevocationId(name, before, wanted, lossOfIdentity);

@@ -15,6 +15,7 @@ import {
   decodeMapping,
   decodePolicy,
   decodeSiloFields,
+  hasProviderClaims,
   type StoredGroup,
   type StoredIdentity,
   type StoredMapping,
@@ -82,7 +83,6 @@ export function isLeafPath(path: string): boolean {
 
 /** Names of LDAP, and those that certificates, plugins and OpenID get. */
 const PROVIDER_NAME = /=|^(?:tls|custom|openid|jwt)[:/]/;
-const PROVIDER_CLAIMS = ["sub", "iss", "roleArn", "ldapUser"];
 
 const DECODERS = { identity: decodeIdentity, group: decodeGroup, policy: decodePolicy, mapping: decodeMapping };
 
@@ -143,7 +143,7 @@ export class IamState {
     group: new Map(),
     sts: new Map(),
   };
-  private readonly revoked = new SiloRevocations();
+  readonly revoked = new SiloRevocations();
   /** Called synchronously for each change of the state. */
   onChange: (name: DocumentName) => void = () => undefined;
 
@@ -265,9 +265,7 @@ export class IamState {
   isOfBuiltinUser({ userId, parentUser, claims, sessionToken }: StoredIdentity): boolean {
     if (userId !== undefined) return true;
     if (PROVIDER_NAME.test(parentUser) || this.mappings.sts.has(parentUser)) return false;
-
-    const all = claimsOf({ sessionToken, claims });
-    return !PROVIDER_CLAIMS.some((claim) => claim in all);
+    return !hasProviderClaims(claimsOf({ sessionToken, claims }));
   }
 
   /**
@@ -404,11 +402,7 @@ export class IamState {
   mappingOf(kind: MappingKind, name: string): StoredMapping | undefined {
     const mapping = this.mappings[kind].get(name);
     if (mapping === undefined || this.isOtherUser(name, mapping.userId)) return undefined;
-
-    const isOfSilo = mapping.revocationId === undefined;
-    return isOfSilo && this.revoked.covers(kind === "group" ? "group" : "user", name, mapping.updatedNs)
-      ? undefined
-      : mapping;
+    return this.revoked.coversMapping(kind, name, mapping) ? undefined : mapping;
   }
 
   /** Returns the service accounts or temporary keys of a user, sorted by access key. */

@@ -7,7 +7,7 @@ import { foldedDn, normalDn } from "#base/core/formats/dn.ts";
 import type { Log } from "#base/observe/log.ts";
 import { type LdapDirectory, LdapError } from "#base/sys/net/ldap-directory.ts";
 import type { JobTable } from "#store/jobs/job-table.ts";
-import { claimsOf, type StoredIdentity } from "./documents.ts";
+import { claimsOf, type StoredIdentity, withIssueTime } from "./documents.ts";
 import type { IamStore } from "./iam-store.ts";
 
 /** If this many users are all missing, the lookup account or the search settings are more likely to be wrong. */
@@ -69,7 +69,7 @@ export async function reviewLdapKeys(iam: IamStore, ldap: LdapDirectory, log: Lo
     const user = users.get(name);
     const revised = (key: StoredIdentity | undefined): StoredIdentity | null => {
       if (key === undefined || user === undefined || ldapNameOf(key) !== name) return null;
-      return revisedKey(key, user, iam.options.clock.nowNs());
+      return revisedKey(kind === "sts" ? withIssueTime(key) : key, user, iam.options.clock.nowNs());
     };
     if (revised(iam.state.identities[kind].get(accessKey)) === null) continue;
 

@@ -9,9 +9,18 @@ import { isSignedBy } from "#base/core/formats/jwt.ts";
 import { parseStrictJson } from "#base/core/formats/strict-json.ts";
 import { Generations } from "#base/core/generations.ts";
 import type { Clock } from "#base/sys/clock.ts";
-import { claimsOf, isObject, type JsonObject, policyNames, type StoredIdentity, tokenPolicies } from "./documents.ts";
+import {
+  claimsOf,
+  isObject,
+  issuedMsOf,
+  type JsonObject,
+  policyNames,
+  type StoredIdentity,
+  tokenPolicies,
+} from "./documents.ts";
 import { IamError } from "./iam-error.ts";
 import type { DocumentName, IamState, IdentityKind } from "./iam-state.ts";
+import { parentKindOf } from "./key-parent.ts";
 import { type Policy, parsePolicy } from "./policy/policy.ts";
 import { PolicyError } from "./policy/policy-error.ts";
 import { conditionKey } from "./policy/policy-text.ts";
@@ -234,11 +243,10 @@ export class Principals implements Identities {
   private child(kind: Exclude<IdentityKind, "user">, identity: StoredIdentity): Principal | null {
     const parent = identity.parentUser;
     const claims = claimsOf(identity);
-    if (parent === "" || (kind === "service" && claims["parent"] !== parent)) return null; // the key has no owner
+    const parentKind = parentKindOf(this.state, this.root.accessKey, identity);
+    if (parentKind === null || (kind === "service" && claims["parent"] !== parent)) return null; // it has no owner
 
-    const isRoots = parent === this.root.accessKey;
-    if (isRoots ? identity.userId !== undefined : this.state.isOrphan(identity)) return null;
-
+    const isRoots = parentKind === "root";
     const groups = [...new Set([...this.state.groupsOf(parent), ...identity.groups])];
     const names = isRoots ? [] : this.effectiveNames(parent, identity.groups, claims);
     const restriction = kind === "service" ? servicePolicy(claims) : sessionPolicy(claims);
@@ -252,7 +260,7 @@ export class Principals implements Identities {
       sessionPolicy: names === null ? DENY_ALL : restriction,
       claims: conditionClaims(claims, identity.groups),
       canonicalId: isRoots ? ROOT_ACCOUNT_ID : canonicalIdOf(parent),
-      issuedMs: kind === "sts" ? Number(identity.updatedNs / 1_000_000n) : undefined,
+      issuedMs: kind === "sts" ? issuedMsOf(identity) : undefined,
     };
   }
 

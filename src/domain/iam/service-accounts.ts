@@ -3,10 +3,11 @@
  * them. Throws IamError. Source: docs/reference/admin.md §3.3.
  */
 import { signToken } from "#base/core/formats/jwt.ts";
-import { claimsOf, type JsonObject, type StoredIdentity } from "./documents.ts";
+import { asProviderClaims, claimsOf, type JsonObject, type StoredIdentity } from "./documents.ts";
 import type { IamWriter } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
+import { MINIO_SITE_KEY } from "./key-parent.ts";
 import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { type PolicyOrigin, policyDocument } from "./policies.ts";
 import { isEmptyPolicy } from "./principals.ts";
@@ -82,11 +83,13 @@ export async function addServiceAccount(iam: IamWriter, wanted: NewServiceAccoun
     const { state } = change;
     if (state.find(accessKey) !== null) throw new IamError("NameInUse", "The access key is in use already.");
 
-    const isBuiltin = state.identities.user.has(wanted.parent) || state.isOfBuiltinUser(identity);
+    const isKnown = wanted.parent === root.accessKey || state.identities.user.has(wanted.parent);
+    const isBuiltin = isKnown || state.isOfBuiltinUser(identity);
     const userId = isBuiltin ? userIdForKey(change, wanted.parent) : undefined;
     const secretTag = isLinkKey(identity) ? secretTagOf(state, identity) : undefined;
 
-    const bound = isLinkKey(identity) ? { ...claims, ...makerClaims(state, wanted.madeBy ?? "") } : claims;
+    const marked = isBuiltin ? claims : asProviderClaims(claims);
+    const bound = isLinkKey(identity) ? { ...marked, ...makerClaims(state, wanted.madeBy ?? "") } : marked;
     const sessionToken = signToken(bound, secretKey);
     await change.putIdentity("service", { ...identity, claims: bound, sessionToken, userId, secretTag });
   });
@@ -112,7 +115,8 @@ export async function updateServiceAccount(
   wanted: ServiceAccountChange,
 ): Promise<void> {
   const { clock } = iam.options;
-  requireNoSiteKey(accessKey);
+  // sherd does not manage the key that MinIO's sites have left, so an administrator must be able to disable it.
+  if (accessKey !== MINIO_SITE_KEY) requireNoSiteKey(accessKey);
   if (wanted.secretKey !== undefined) requireSecretKey(wanted.secretKey);
   requireWords(wanted);
   if (wanted.isImported !== true) requireExpiry(wanted.expiresNs ?? null, clock.nowMs());

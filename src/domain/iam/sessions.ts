@@ -5,7 +5,7 @@
  * §6.3.
  */
 import { signToken } from "#base/core/formats/jwt.ts";
-import { claimsOf, type JsonObject, type StoredIdentity, TOKEN_POLICIES_CLAIM } from "./documents.ts";
+import { claimsOf, ISSUED_CLAIM, type JsonObject, type StoredIdentity, TOKEN_POLICIES_CLAIM } from "./documents.ts";
 import { BATCH, type IamChange, type IamWriter, IDENTITIES_MAX, inBatches } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
@@ -30,6 +30,7 @@ const OURS: ReadonlySet<string> = new Set([
   "sa-policy",
   "sherd-maker",
   "sherd-session",
+  ISSUED_CLAIM,
   TOKEN_POLICIES_CLAIM,
   "roleArn",
   "tokenRevokeType",
@@ -68,6 +69,7 @@ export async function addSession(iam: IamStore, wanted: NewSession): Promise<Sto
     ...(wanted.tokenRevokeType === "" ? {} : { tokenRevokeType: wanted.tokenRevokeType }),
     accessKey,
     exp: expiresS,
+    [ISSUED_CLAIM]: { ms: Number(clock.nowNs() / 1_000_000n) },
     parent: wanted.parent,
   };
 

@@ -4,7 +4,7 @@
  * before that time may still be on the drives, and must give nothing. Source: docs/internals/format.md §7.4.
  */
 import { GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
-import { claimsOf, type SiloFields, type StoredIdentity, timeOf } from "./documents.ts";
+import { claimsOf, type SiloFields, type StoredIdentity, type StoredMapping, timeOf } from "./documents.ts";
 
 type Holder = "user" | "group";
 
@@ -32,8 +32,13 @@ export class SiloRevocations {
     return timeOf(claimsOf(key)[REVOCATION_CLAIM]) < revokedNs;
   }
 
+  /** Whether policies were attached to an earlier user or group of this name. sherd's own have a `revocationId`. */
+  coversMapping(kind: Holder | "sts", name: string, { revocationId, updatedNs }: StoredMapping): boolean {
+    return revocationId === undefined && this.covers(kind === "group" ? "group" : "user", name, updatedNs);
+  }
+
   /** Whether what a user or group got at this time went to an earlier one of that name. */
-  covers(kind: Holder, name: string, grantedNs: bigint): boolean {
+  private covers(kind: Holder, name: string, grantedNs: bigint): boolean {
     const revokedNs = this.revokedNs[kind].get(name);
     return revokedNs !== undefined && grantedNs <= revokedNs;
   }

@@ -6,7 +6,7 @@ import { OperatingError } from "#base/core/errors.ts";
 import { normalDn } from "#base/core/formats/dn.ts";
 import type { ClientCertificate } from "#base/http/socket.ts";
 import { type LdapDirectory, LdapError } from "#base/sys/net/ldap-directory.ts";
-import { type StoredIdentity, TOKEN_POLICIES_CLAIM } from "./documents.ts";
+import { asProviderClaims, type StoredIdentity, TOKEN_POLICIES_CLAIM } from "./documents.ts";
 import type { IamStore } from "./iam-store.ts";
 import type { LoginLimiter, Try } from "./login-limiter.ts";
 import { claimedPolicies, type OpenIdProviders, ProviderError, type VerifiedToken } from "./openid.ts";
@@ -283,7 +283,7 @@ export async function assumeRoleWithCertificate(
     ...request,
     parent: `tls:${name}`,
     groups: [],
-    claims: {},
+    claims: asProviderClaims({}),
     expiresMs,
     attach: [name],
   });

@@ -3,15 +3,13 @@ import type { StoredIdentity } from "./documents.ts";
 import { BATCH, type IamChange, type IamWriter, inBatches } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
+import { isReservedForSites, MINIO_SITE_KEY, SITE_KEY_PREFIX } from "./key-parent.ts";
 import { isLinkKey, isOfOldSecret } from "./secret-binding.ts";
 
 const ACCESS_KEY_MIN = 3;
 const SECRET_KEY_MIN = 8;
 /** Limit for a name, which becomes a part of its document's path. */
 const NAME_BYTES_MAX = 512;
-
-/** The access keys with which other sites sign begin with this. */
-export const SITE_KEY_PREFIX = "sherd-site-";
 
 export const NO_IDENTITY = {
   sessionToken: "",
@@ -34,17 +32,12 @@ export function requireAccessKey(accessKey: string): void {
   }
 }
 
-/** Whether an access key is reserved for another site. Such a key is not replicated, so no caller may have one. */
-export function isSiteKey(accessKey: string): boolean {
-  return accessKey.startsWith(SITE_KEY_PREFIX);
-}
-
 /** Refuses, with IamError, an access key that only site replication may make or change. */
 export function requireNoSiteKey(accessKey: string): void {
-  if (isSiteKey(accessKey)) {
+  if (isReservedForSites(accessKey)) {
     throw new IamError(
       "ActionNotAllowed",
-      `Access keys that begin with ${SITE_KEY_PREFIX} belong to site replication.`,
+      `${MINIO_SITE_KEY} and access keys that begin with ${SITE_KEY_PREFIX} belong to site replication.`,
     );
   }
 }

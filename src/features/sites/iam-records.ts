@@ -1,13 +1,15 @@
 /**
  * IamRecords presents users, groups, policies, mappings, access keys and sessions as records. The subject is the
  * document's path, and its one field is the document without what differs between sites: its times, the name of root,
- * and root's signature of a session token.
+ * and root's signature of a session token. Whatever decides a key's permissions must be in that field. So a session
+ * carries its time of issue, and what Silo has revoked by a time is left out.
  */
 import { FormatError } from "#base/core/format-error.ts";
 import { isSignedBy, resignToken } from "#base/core/formats/jwt.ts";
 import { Pace } from "#base/core/pace.ts";
 import { isCanned } from "#domain/iam/canned-policies.ts";
 import {
+  claimsOf,
   decodeGroup,
   decodeIdentity,
   decodeMapping,
@@ -20,6 +22,7 @@ import {
   type StoredIdentity,
   type StoredMapping,
   type StoredPolicy,
+  withIssueTime,
 } from "#domain/iam/documents.ts";
 import { BATCH, type IamChange, type IamOptions, inBatches, WriteConflict } from "#domain/iam/iam-change.ts";
 import {
@@ -34,17 +37,14 @@ import {
   policyPath,
 } from "#domain/iam/iam-state.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
-import { isSiteKey } from "#domain/iam/users.ts";
+import { isReservedForSites, ROOT_PLACEHOLDER } from "#domain/iam/key-parent.ts";
 import { SiteError } from "./errors.ts";
 import { meaningOfDocument } from "./meaning.ts";
-import { MINIO_SITE_KEY } from "./minio-state.ts";
 import { areEqual, type Content, type Hashes, hashesOf, type RecordSource, type SubjectWrite } from "./records.ts";
 
 type Stored = StoredIdentity | StoredGroup | StoredMapping | StoredPolicy;
 
 const FIELD = "document";
-/** Stands for root as the parent of a key. No user can have this name. */
-const ROOT = "/root";
 const NOTHING: Content = { values: new Map(), revocationId: "" };
 const DECODERS = { identity: decodeIdentity, group: decodeGroup, policy: decodePolicy, mapping: decodeMapping };
 
@@ -194,8 +194,16 @@ export class IamRecords implements RecordSource {
   /** Encodes a document for other sites. Returns null for a document that has no effect, or that is local. */
   private portable(name: DocumentName, stored: Stored): Uint8Array | null {
     const undated = { createdNs: 0n, updatedNs: 0n };
-    if ("members" in stored) return encodeGroup({ ...stored, ...undated });
-    if ("policies" in stored) return stored.policies.length === 0 ? null : encodeMapping({ ...stored, ...undated });
+    const { revoked } = this.iam.state;
+    if ("members" in stored) {
+      const isKept = (user: string): boolean =>
+        stored.memberIds?.has(user) === true || !revoked.coversMember(name.name, user);
+      return encodeGroup({ ...stored, ...undated, members: stored.members.filter(isKept) });
+    }
+    if ("policies" in stored) {
+      const isRevoked = name.type === "mapping" && revoked.coversMapping(name.kind, name.name, stored);
+      return isRevoked || stored.policies.length === 0 ? null : encodeMapping({ ...stored, ...undated });
+    }
     if ("document" in stored) {
       return isCanned(name.name, stored.document) ? null : encodePolicy({ ...stored, ...undated });
     }
@@ -208,15 +216,18 @@ export class IamRecords implements RecordSource {
     const { root } = this;
     const { sessionToken } = stored;
     const isSession = name.type === "identity" && name.kind === "sts";
-    const isOfSites = isSiteKey(name.name) || name.name === MINIO_SITE_KEY;
-    if (stored.secretKey === "" || isOfSites || (isSession && !isSignedBy(sessionToken, root.secretKey))) return null;
+    if (stored.secretKey === "" || isReservedForSites(name.name)) return null;
+    if (isSession && !isSignedBy(sessionToken, root.secretKey)) return null;
+    // These keys are refused here, but another site could not tell.
+    if (stored.parentUser === ROOT_PLACEHOLDER || this.iam.state.revoked.coversKey(stored)) return null;
 
     const cut = sessionToken.lastIndexOf(".") + 1;
     const session = {
       sessionToken: sessionToken.slice(0, cut),
       clientSignature: stored.clientSignature ?? sessionToken.slice(cut),
     };
-    const identity = stored.parentUser === root.accessKey ? withParent(stored, ROOT) : stored;
+    const dated = isSession ? withIssueTime(stored) : stored;
+    const identity = stored.parentUser === root.accessKey ? withParent(dated, ROOT_PLACEHOLDER) : dated;
     return encodeIdentity({ ...identity, ...(isSession ? session : {}), accessKey: name.name, updatedNs: 0n });
   }
 
@@ -227,11 +238,11 @@ export class IamRecords implements RecordSource {
     if (accessKey === root.accessKey || sent.parentUser === root.accessKey) {
       throw new SiteError("Invalid", "it names a user whose name is that of root on this site");
     }
-    if (isSiteKey(accessKey) || accessKey === MINIO_SITE_KEY) {
+    if (isReservedForSites(accessKey)) {
       throw new SiteError("Invalid", "its name is reserved for the keys of sites");
     }
 
-    const identity = sent.parentUser === ROOT ? withParent(sent, root.accessKey) : sent;
+    const identity = sent.parentUser === ROOT_PLACEHOLDER ? withParent(sent, root.accessKey) : sent;
     return kind === "sts" ? { ...identity, sessionToken: resignToken(sent.sessionToken, root.secretKey) } : identity;
   }
 }
@@ -249,8 +260,10 @@ async function dropUser(change: IamChange, name: string): Promise<void> {
   await change.dropIdentity("user", name);
 }
 
+/** Renames a key's parent. A claim that names another parent stays, because it makes the key invalid. */
 function withParent(identity: StoredIdentity, parent: string): StoredIdentity {
-  return { ...identity, parentUser: parent, claims: { ...identity.claims, parent } };
+  const isClaimed = claimsOf(identity)["parent"] === identity.parentUser;
+  return { ...identity, parentUser: parent, claims: isClaimed ? { ...identity.claims, parent } : identity.claims };
 }
 
 /** When a session ends, in ms since 1970. Expired service accounts stay listed, so they do not count. */

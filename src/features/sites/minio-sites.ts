@@ -13,6 +13,7 @@ import type { Loop } from "#base/observe/loops.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import { targetEntries } from "#domain/bucket/replication.ts";
 import { storedDocument } from "#domain/bucket/stored-document.ts";
+import { MINIO_SITE_KEY } from "#domain/iam/key-parent.ts";
 import { openTargets, sealTargets } from "#domain/object/coding/sealed-targets.ts";
 import { BUCKET_PREFIX, fieldsOfSettings } from "./bucket-fields.ts";
 import { BucketRecords } from "./bucket-records.ts";
@@ -25,7 +26,6 @@ import { meaningOfSetting } from "./meaning.ts";
 import { type Inheritance, MEMBERSHIP_PATH } from "./membership.ts";
 import {
   MINIO_RULE_PREFIX,
-  MINIO_SITE_KEY,
   MINIO_STATE_PATH,
   type MinioPeer,
   minioArnOf,

@@ -1,11 +1,9 @@
-/** What MinIO's site replication has left on the drives: its list of sites, its access key, and its rules. Pure. */
+/** What MinIO's site replication has left on the drives: its list of sites, and its rules. Pure. */
 import { z } from "zod";
 import { FormatError } from "#base/core/format-error.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 
 export const MINIO_STATE_PATH = "config/site-replication/state.json";
-/** The access key that all of MinIO's sites share. It has the rights of root. */
-export const MINIO_SITE_KEY = "site-replicator-0";
 /** Followed by the deployment id of the site to which the rule sends. */
 export const MINIO_RULE_PREFIX = "site-repl-";
 

@@ -4,8 +4,8 @@
  */
 import type { StoredIdentity } from "#domain/iam/documents.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
+import { isSiteKey, SITE_KEY_PREFIX } from "#domain/iam/key-parent.ts";
 import { addServiceAccount } from "#domain/iam/service-accounts.ts";
-import { isSiteKey, SITE_KEY_PREFIX } from "#domain/iam/users.ts";
 import { type PeerSite, peersOf, readMembership, type Site, type StoredMembership } from "./membership.ts";
 
 const POLICY = {

@@ -2,9 +2,10 @@
 import { expect, test } from "bun:test";
 import { encodeIdentity } from "#domain/iam/documents.ts";
 import { identityPath } from "#domain/iam/iam-state.ts";
+import { MINIO_SITE_KEY } from "#domain/iam/key-parent.ts";
 import { addServiceAccount } from "#domain/iam/service-accounts.ts";
 import { NO_IDENTITY, putUser } from "#domain/iam/users.ts";
-import { MINIO_SITE_KEY, MINIO_STATE_PATH } from "#features/sites/minio-state.ts";
+import { MINIO_STATE_PATH } from "#features/sites/minio-state.ts";
 import { IS_LONG } from "../../support/long-form.ts";
 import type { Deployment } from "./deployment.ts";
 import { BUCKET, CREDENTIALS } from "./site.ts";
@@ -38,7 +39,7 @@ async function minioSites(names: readonly string[], users: readonly string[]): P
   for (const name of names) await world.addWithBucket(name);
 
   for (const site of world.sites) {
-    const account = { parent: "root", groups: [], claims: {}, inlinePolicy: null, expiresNs: null };
+    const account = { parent: "root", groups: [], claims: {}, inlinePolicy: null, expiresNs: null, isForSite: true };
     await site.do(addServiceAccount(iamOf(site), { ...account, ...REPLICATOR, name: "", description: "" }));
     for (const user of users) await writeMinioUser(site, user);
   }

@@ -2,7 +2,13 @@
 
 import { formatRfc3339, parseRfc3339 } from "#base/core/formats/go-time.ts";
 import type { AccessKey, KeyInfo, KeysOfUser } from "#base/responses/identities.ts";
-import { claimsOf, type JsonObject, type StoredIdentity, TOKEN_POLICIES_CLAIM } from "#domain/iam/documents.ts";
+import {
+  claimsOf,
+  ISSUED_CLAIM,
+  type JsonObject,
+  type StoredIdentity,
+  TOKEN_POLICIES_CLAIM,
+} from "#domain/iam/documents.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
 import { mergedDocument } from "#domain/iam/policies.ts";
 import type { ConditionValues } from "#domain/iam/policy/policy-text.ts";
@@ -34,7 +40,15 @@ import {
 } from "../rights.ts";
 
 const NEVER = "1970-01-01T00:00:00Z";
-const CLAIMS_OF_ONE_KEY = ["exp", "accessKey", "sessionPolicy", "parent", "sa-policy", TOKEN_POLICIES_CLAIM];
+const CLAIMS_OF_ONE_KEY = [
+  "exp",
+  "accessKey",
+  "sessionPolicy",
+  "parent",
+  "sa-policy",
+  TOKEN_POLICIES_CLAIM,
+  ISSUED_CLAIM,
+];
 
 /** A user of an identity provider, with what its keys must record. */
 export type ProviderUser = Required<Holder>;

@@ -14,6 +14,7 @@ import { claimsOf, isObject, type JsonObject, policyNames } from "#domain/iam/do
 import type { IamChange } from "#domain/iam/iam-change.ts";
 import { IamError } from "#domain/iam/iam-error.ts";
 import type { MappingKind } from "#domain/iam/iam-state.ts";
+import { isReservedForSites, parentKindOf } from "#domain/iam/key-parent.ts";
 import { isPolicyName, policyDocument, putAttached, putPolicy } from "#domain/iam/policies.ts";
 import { inlineDocument } from "#domain/iam/principals.ts";
 import { isOfOldSecret } from "#domain/iam/secret-binding.ts";
@@ -21,13 +22,11 @@ import { addServiceAccount, inlinePolicy, updateServiceAccount } from "#domain/i
 import {
   addMembers,
   isGroupName,
-  isSiteKey,
   putUser,
   removeKeysOfOldSecrets,
   setGroupStatus,
   setUserStatus,
 } from "#domain/iam/users.ts";
-import { MINIO_SITE_KEY } from "#features/sites/minio-state.ts";
 import { type AdminCall, type AdminReply, emptyReply, fieldsIn, jsonReply, textField, textsField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonObjectOf } from "../long-json.ts";
@@ -99,8 +98,8 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
 
   // An import would revive ended links and the keys of removed users. The keys of sites belong to this deployment.
   const accounts = [...state.identities.service].filter(([name, key]) => {
-    const isOrphan = key.parentUser !== options.root.accessKey && state.isOrphan(key);
-    return name !== MINIO_SITE_KEY && !isSiteKey(name) && !isOrphan && !isOfOldSecret(state, key);
+    const hasParent = parentKindOf(state, options.root.accessKey, key) !== null;
+    return hasParent && !isReservedForSites(name) && !isOfOldSecret(state, key);
   });
   put("svcaccts.json", accounts, (account) => {
     const claims = claimsOf(account);

@@ -4,8 +4,8 @@ import type { StatusCollector } from "#api/admin/diagnostics/status-collector.ts
 import { type OpenedAccess, openAccess } from "#api/s3/auth/open.ts";
 import { openLogTargets, warnIfUnaudited } from "#base/observe/targets/open.ts";
 import { TARGET_TYPES } from "#base/sys/targets/target-types.ts";
+import { isReservedForSites } from "#domain/iam/key-parent.ts";
 import { type OpenedIdentities, openIdentities } from "#domain/iam/open.ts";
-import { isSiteKey } from "#domain/iam/users.ts";
 import type { Alerts } from "#features/alerts/alerts.ts";
 import { openAlerts } from "#features/alerts/open.ts";
 import type { BatchJobs } from "#features/batch/batch-jobs.ts";
@@ -17,7 +17,6 @@ import { openReplication } from "#features/replication/open.ts";
 import type { Replicator } from "#features/replication/replicator.ts";
 import type { ConfigStore } from "#features/settings/config-store.ts";
 import { openSettings, providerSettingsOf } from "#features/settings/open.ts";
-import { MINIO_SITE_KEY } from "#features/sites/minio-state.ts";
 import { openSites } from "#features/sites/open.ts";
 import type { SiteReplication } from "#features/sites/site-replication.ts";
 import { openTiers } from "#features/tiers/open.ts";
@@ -58,7 +57,7 @@ export async function openFeatures(node: BuiltNode, targetTypes = TARGET_TYPES):
 
   const config = openSettings(node, options);
   // The keys of peer sites belong to root, but replication must continue while root is turned off.
-  const admitsRootKey = (key: string): boolean => options.rootAccess || isSiteKey(key) || key === MINIO_SITE_KEY;
+  const admitsRootKey = (key: string): boolean => options.rootAccess || isReservedForSites(key);
   const identityOptions = { ...options, sessionsOfUser: node.facilities.budget.sessionsOfUser };
   const identities = await openIdentities(node, identityOptions, () => providerSettingsOf(config), admitsRootKey);
   const { iam } = identities;

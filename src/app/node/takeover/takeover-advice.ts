@@ -8,6 +8,7 @@ import { accessSettings } from "#domain/bucket/access-settings.ts";
 import { type BucketMetadataFile, decodeBucketMetadata } from "#domain/bucket/metadata-format.ts";
 import { ownDocumentsIn, ownDocumentsPath } from "#domain/bucket/own-documents.ts";
 import type { ConfigSeal } from "#domain/iam/config-seal.ts";
+import { MINIO_SITE_KEY } from "#domain/iam/key-parent.ts";
 import {
   bucketPolicyGivesLess,
   bucketPolicyGivesMore,
@@ -22,7 +23,7 @@ import { type Opening, openObjectKey } from "#domain/object/context/object-key.t
 import { storedTargetsIn } from "#features/replication/stored-targets.ts";
 import { ignoredBucketSettings } from "#features/settings/ignored-settings.ts";
 import { MEMBERSHIP_PATH } from "#features/sites/membership.ts";
-import { MINIO_SITE_KEY, MINIO_STATE_PATH, minioPeersIn } from "#features/sites/minio-state.ts";
+import { MINIO_STATE_PATH, minioPeersIn } from "#features/sites/minio-state.ts";
 import { REBALANCE_PATH } from "#store/erasure/layout/minio-rebalance.ts";
 import { decodePoolMeta, omittedPools, POOL_META_PATH, type PoolStatus } from "#store/erasure/layout/pool-meta.ts";
 import { peekDocument, type ReadOnlyFiles } from "#store/erasure/read/peek-document.ts";
