@@ -128,13 +128,11 @@ export class BucketRecords implements RecordSource {
     return await buckets.get(name);
   }
 
-  private async writeOne({ subject, values, expected, overrides, isRepeated }: SubjectWrite): Promise<void> {
+  private async writeOne(write: SubjectWrite): Promise<void> {
+    const { subject, values, expected, isRepeated } = write;
     const name = nameOf(subject);
     const bucket = await this.objects.buckets.readCurrent(name);
-    if (!areEqual(hashesOf(this.contentOf(bucket)), expected)) {
-      if (bucket !== null && overrides !== undefined) await this.applyRevocation(bucket, values, overrides);
-      throw changedMeanwhile();
-    }
+    if (!this.isAsExpected(bucket, expected, (field) => field === EXISTS)) throw changedMeanwhile();
 
     const arrival = arrivalIn(values);
     if (bucket === null) {
@@ -152,23 +150,19 @@ export class BucketRecords implements RecordSource {
     if (isRemoved) return await this.removeOrKeep(bucket, arrival);
     if (changes.size < values.size) throw ofRemovedBucket();
 
-    await this.changeSettings(bucket, changes);
-    await this.changeExpiry(bucket, changes);
+    const isComplete = await this.changeSettings(bucket, changes, write);
+    await this.changeExpiry(bucket, changes, expected);
+    if (!isComplete) throw changedMeanwhile();
   }
 
-  /** Sets the policy whatever else has changed here, unless an administrator has replaced the id `overrides` too. */
-  private async applyRevocation(bucket: Bucket, values: SubjectWrite["values"], overrides: string): Promise<void> {
-    const policy = valuesOf(generationOf(bucket.metadata), values).get(POLICY);
-    if (policy == null) return;
-
-    const confirm = (current: Bucket): void => {
-      requireSame(bucket, current);
-      if (policyRevocationOf(current.metadata) !== overrides) throw changedMeanwhile();
-    };
-
-    const target = { name: bucket.name, confirm, revocationId: revocationIdIn(policy) };
-    const [document, ownDocument] = decodeSetting(policy);
-    await this.objects.buckets.setDocument(target, "policy", document, new Map([["ownPolicy", ownDocument]]));
+  /**
+   * Whether the fields with the selected names are as they were when a write was decided. A write checks only what it
+   * replaces. Otherwise a user who keeps changing one setting here could keep all others from arriving.
+   */
+  private isAsExpected(bucket: Bucket | null, expected: Hashes, isSelected: (name: string) => boolean): boolean {
+    const selected = (hashes: Hashes): Hashes =>
+      new Map([...hashes].filter(([field]) => isSelected(parseField(field).name)));
+    return areEqual(selected(hashesOf(this.contentOf(bucket))), selected(expected));
   }
 
   private newBucket({ generation, values }: Arrival): NewBucket {
@@ -238,10 +232,11 @@ export class BucketRecords implements RecordSource {
     return values;
   }
 
-  private async changeSettings(bucket: Bucket, values: FieldValues): Promise<void> {
+  /** Writes each setting that has not been changed here meanwhile. Returns false if it has left one out. */
+  private async changeSettings(bucket: Bucket, values: FieldValues, write: SubjectWrite): Promise<boolean> {
     const { buckets } = this.objects;
-    const before = settingsOf(bucket);
-    const hasLock = before.has("objectLock") || values.get("objectLock") != null;
+    const hasLock = settingsOf(bucket).has("objectLock") || values.get("objectLock") != null;
+    let isComplete = true;
 
     for (const [field, place] of SETTINGS) {
       // Object lock needs a version of every key, so it ends any exclusion from versioning.
@@ -253,19 +248,31 @@ export class BucketRecords implements RecordSource {
 
       const confirm = (current: Bucket): void => {
         requireSame(bucket, current);
-        if (settingsOf(current).get(field) !== before.get(field)) throw changedMeanwhile();
+        // A revocation replaces whatever policy was set meanwhile, unless that is an administrator's too.
+        const revokes = field === POLICY && value != null && policyRevocationOf(current.metadata) === write.overrides;
+        if (mustReset || revokes) return;
+        if (!this.isAsExpected(current, write.expected, (name) => name === field)) throw changedMeanwhile();
       };
       const target = { name: bucket.name, confirm, revocationId: revocationIdIn(value) };
       const own = new Map(place.own === undefined ? [] : [[place.own, ownDocument]]);
-      if (place.document === undefined) await buckets.setOwnDocuments(target, own);
-      else await buckets.setDocument(target, place.document, isTaken ? sent : VERSIONING_ENABLED, own);
+
+      try {
+        if (place.document === undefined) await buckets.setOwnDocuments(target, own);
+        else await buckets.setDocument(target, place.document, isTaken ? sent : VERSIONING_ENABLED, own);
+      } catch (error) {
+        if (!(error instanceof SiteError)) throw error;
+        isComplete = false;
+      }
     }
+    return isComplete;
   }
 
-  private async changeExpiry(bucket: Bucket, values: FieldValues): Promise<void> {
+  private async changeExpiry(bucket: Bucket, values: FieldValues, expected: Hashes): Promise<void> {
     if (![...values.keys()].some(isExpiryField)) return;
     // Declining would remove the rules on the other sites. One of the two lists of sites is about to be replaced.
     if (!this.options.replicatesExpiry) throw new SiteError("Changed", "this site does not replicate expiry rules");
+    // The rules are one setting: whoever may change one of them may change all.
+    if (!this.isAsExpected(bucket, expected, isExpiryField)) throw changedMeanwhile();
 
     const lifecycle = withExpiry(bucket, values);
     if (lifecycle === null) return;

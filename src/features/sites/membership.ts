@@ -9,6 +9,9 @@ import type { ConfigDocuments } from "#domain/iam/config-documents.ts";
 
 export const MEMBERSHIP_PATH = "config/sherd-sites/sites.json";
 export const SITES_MAX = 32;
+const REVISION_AHEAD_MS_MAX = 365 * 24 * 3_600_000;
+/** The changes that a site can have missed, each 1 ms after the other, while the revision is ahead of the clocks. */
+const REVISION_STEPS_MAX = 1_000;
 
 const Token = z.string().regex(/^[0-9a-f]{8,32}$/);
 
@@ -83,6 +86,14 @@ export function merged(one: Membership, other: Membership): Membership {
   const removed = new Set([...one.removed, ...other.removed]);
   const sites = later.sites.filter(({ token }) => !removed.has(token));
   return { ...later, sites, removed: [...removed].sort() };
+}
+
+/**
+ * Whether a list's revision is more than a year ahead of the clock. Each change needs a higher one, so the highest
+ * number would end all changes. A close successor of the `known` list passes, because the clock may have gone back.
+ */
+export function isFromFarFuture({ revision }: Membership, known: Membership | undefined, nowMs: number): boolean {
+  return revision.timeMs > Math.max(nowMs + REVISION_AHEAD_MS_MAX, (known?.revision.timeMs ?? 0) + REVISION_STEPS_MAX);
 }
 
 /** The group and its ancestors. */

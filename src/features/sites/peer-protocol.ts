@@ -66,7 +66,10 @@ export const PEER_CALLS = {
   },
   values: {
     request: z.object({ subjects: z.array(z.string()).max(SUBJECTS_AT_ONCE) }),
-    response: z.object({ values: z.array(z.tuple([z.string(), z.array(z.tuple([z.string(), z.string()]))])) }),
+    /** Subject, its entries, and its values by field. */
+    response: z.object({
+      values: z.array(z.tuple([z.string(), SubjectState, z.array(z.tuple([z.string(), z.string()]))])),
+    }),
   },
   /** For each bucket with changes that wait to be sent to the caller: the age of the oldest. */
   backlog: {
@@ -163,6 +166,6 @@ export class PeerClient implements RemoteRecords {
 
   async values(subjects: readonly string[]): Promise<RecordValues> {
     const { values } = await this.call("values", { subjects: [...subjects] });
-    return new Map(values.map(([subject, fields]) => [subject, new Map(fields)]));
+    return new Map(values.map(([subject, state, fields]) => [subject, { state, values: new Map(fields) }]));
   }
 }

@@ -40,13 +40,20 @@ export const SUBJECTS_AT_ONCE = 200;
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
 const READS_AT_ONCE = 16;
 
-/** Subject -> field -> value. */
-export type RecordValues = ReadonlyMap<string, ReadonlyMap<string, string>>;
+/**
+ * A subject's values by field, with the entries that describe exactly these values. The entries of an earlier response
+ * would not do: a user who changes the subject faster than a pull takes could keep all its fields from arriving.
+ */
+export interface SentSubject {
+  readonly state: SubjectState;
+  readonly values: ReadonlyMap<string, string>;
+}
+export type RecordValues = ReadonlyMap<string, SentSubject>;
 
 /** Read access to a peer's records. */
 export interface RemoteRecords {
   shard(shard: number): Promise<Subjects>;
-  /** Fetches the current values of subjects. The response may leave subjects out. */
+  /** Fetches the current values of subjects, with their entries. The response may leave subjects out. */
   values(subjects: readonly string[]): Promise<RecordValues>;
 }
 
@@ -55,6 +62,11 @@ export interface SyncResult {
   hasNews: boolean;
   /** Read and apply errors, by subject. A source that failed as a whole is named by its prefix. */
   readonly errors: Map<string, unknown>;
+}
+
+/** Returns the result of a pass that has done nothing yet. */
+export function noResult(): SyncResult {
+  return { hasNews: false, errors: new Map() };
 }
 
 interface SyncOptions extends Pick<Observer, "backdates"> {
@@ -83,7 +95,7 @@ export class RecordSync {
 
   /** Records the local changes. Throws if the ledger cannot be read. */
   async observe(): Promise<SyncResult> {
-    const result: SyncResult = { hasNews: false, errors: new Map() };
+    const result = noResult();
     const suspects: string[] = [];
     for (const source of this.sources) {
       await this.findChanged(source, suspects).catch((error: unknown) => result.errors.set(source.prefix, error));
@@ -100,7 +112,7 @@ export class RecordSync {
 
   /** Records the local changes of one subject. Throws if it or the ledger cannot be read. */
   async observeOne(subject: string): Promise<void> {
-    const result: SyncResult = { hasNews: false, errors: new Map() };
+    const result = noResult();
     await this.reconcile(shardOf(subject), [subject], result, (state) => state);
     if (result.errors.has(subject)) throw result.errors.get(subject);
   }
@@ -166,7 +178,7 @@ export class RecordSync {
 
   /** Applies what a peer has newer in these shards, in their order. Throws if the peer or the ledger cannot be read. */
   async pull(remote: RemoteRecords, shards: readonly number[]): Promise<SyncResult> {
-    const result: SyncResult = { hasNews: false, errors: new Map() };
+    const result = noResult();
     const incoming: Incoming[] = [];
     for (const shard of shards) {
       const all = await remote.shard(shard);
@@ -206,18 +218,18 @@ export class RecordSync {
     );
     if (left.length === 0) return;
 
-    const sent = new Map(left.map(({ subject, theirs }) => [subject, theirs]));
-    const subjects = [...sent.keys()];
-    const values = await remote.values(subjects);
+    const asked = left.map(({ subject }) => subject);
+    const sent = await remote.values(asked);
+    const subjects = asked.filter((subject) => sent.has(subject));
 
     using _ = await this.locks.acquire(`${shard}`);
     const writes = new Map<string, SubjectWrite>();
     const wanted = new Map<string, ReadonlyMap<string, RecordEntry>>();
     const undone = new Set<string>();
     await this.reconcile(shard, subjects, result, (state, subject, content) => {
-      const theirs = sent.get(subject) ?? NO_STATE;
+      const { state: theirs, values } = present(sent.get(subject), "a subject that was sent");
       const entries = this.newer(subject, state, theirs);
-      const write = writeOf(subject, entries, hashesOf(content), values.get(subject));
+      const write = writeOf(subject, entries, hashesOf(content), values);
       writes.delete(subject);
       if (write === null) return state;
 
@@ -245,20 +257,43 @@ export class RecordSync {
     await this.reconcile(shard, written, result, (state) => state, wanted);
   }
 
-  /** The current values of subjects, for a peer. Unreadable ones are left out, and so is the rest of a long list. */
-  async values(subjects: readonly string[]): Promise<RecordValues> {
-    const found = new Map<string, ReadonlyMap<string, string>>();
+  /**
+   * Returns the current values of subjects with their entries, for a peer. It first records the local changes that the
+   * ledger lacks, and notes that in `result`. Unreadable subjects are left out, and so is the rest of a long list.
+   */
+  async values(subjects: readonly string[], result = noResult()): Promise<RecordValues> {
+    const found = new Map<string, SentSubject>();
+    const changed: string[] = [];
     let bytes = 0;
     await forEachLimit(subjects, READS_AT_ONCE, async (subject) => {
-      if (bytes > RESPONSE_BYTES_MAX || !(await this.ledger.shard(shardOf(subject))).has(subject)) return;
+      const state = (await this.ledger.shard(shardOf(subject))).get(subject);
+      if (bytes > RESPONSE_BYTES_MAX || state === undefined) return;
 
       const content = await this.sourceOf(subject).read(subject).catch(asUnreadable);
       if (content === null) return;
 
-      found.set(subject, content.values);
+      if (areEqual(hashesOf(content), liveHashes(state))) found.set(subject, { state, values: content.values });
+      else changed.push(subject);
       for (const value of content.values.values()) bytes += value.length;
     });
+
+    for (const [shard, some] of Map.groupBy(changed, shardOf)) {
+      for (const [subject, sent] of await this.recorded(shard, some, result)) found.set(subject, sent);
+    }
     return found;
+  }
+
+  /** Records the local changes of subjects, and returns what it has recorded: nothing if the ledger is unavailable. */
+  private async recorded(shard: number, subjects: readonly string[], result: SyncResult): Promise<RecordValues> {
+    const found = new Map<string, SentSubject>();
+    const note = (state: SubjectState, subject: string, { values }: Content): SubjectState => {
+      found.set(subject, { state, values });
+      return state;
+    };
+
+    const outcome = await this.reconcile(shard, subjects, result, note).catch(asUnreadable);
+    // A peer must not get an entry that is not stored here. After a retry, `found` may have one of an earlier attempt.
+    return new Map([...found].filter(([subject]) => outcome !== null && !result.errors.has(subject)));
   }
 
   /** Drops ended sessions and the oldest removals from a shard. All sites must have its digest. */
@@ -303,22 +338,21 @@ export class RecordSync {
 }
 
 /**
- * The write that gives a subject the values of these entries. Null if the peer has not sent one of them, usually
- * because it has changed again. The fields of a bucket belong together, so none of them is applied then.
+ * The write that gives a subject the values of these entries. Null if the peer has sent other values.
  */
 function writeOf(
   subject: string,
   entries: ReadonlyMap<string, RecordEntry>,
   expected: Hashes,
-  sent: ReadonlyMap<string, string> | undefined,
+  sent: ReadonlyMap<string, string>,
 ): SubjectWrite | null {
   const values = new Map<string, string | null>();
   for (const [field, { hash }] of entries) {
     if (hash === (expected.get(field) ?? null)) continue;
 
-    const value = sent?.get(field) ?? null;
+    const value = sent.get(field) ?? null;
     const sentHash = value === null ? null : hashOf(value);
-    if (sent === undefined || sentHash !== hash) return null;
+    if (sentHash !== hash) return null;
 
     values.set(field, value);
   }

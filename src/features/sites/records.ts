@@ -19,6 +19,11 @@ const REMOVAL_KEPT_MS = 24 * 3_600_000;
  */
 export const OLD_REMOVALS_KEPT = 250;
 const PENDING_MAX = 4;
+/**
+ * Entries that are further ahead are ignored, because a change needs a higher time and the numbers end. No wrong clock
+ * is that far off: a site whose clock was years ahead keeps such times, and its later revocations must still arrive.
+ */
+const AHEAD_MS_MAX = 1_000 * 365 * 24 * 3_600_000;
 
 /** The last revocation that a value contains: `id` is the value's `revocationId`. */
 const Revocation = z.object({
@@ -272,6 +277,8 @@ export function newerEntries(own: SubjectState, theirs: SubjectState, nowMs: num
 
   return new Map(
     Object.entries(theirs.fields).filter(([field, entry]) => {
+      if (Math.max(entry.timeMs, revokedMsOf(entry)) > nowMs + AHEAD_MS_MAX) return false;
+
       const known = own.fields[field];
       return outranks(entry, known) && !(known === undefined && isOldRemoval(entry, nowMs));
     }),

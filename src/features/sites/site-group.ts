@@ -24,7 +24,7 @@ import { ALL_SHARDS, RecordLedger, TAKEOVER_TOKEN } from "./ledger.ts";
 import { type Membership, type PeerSite, peersOf, type Site, type StoredMembership } from "./membership.ts";
 import { PeerBacklog } from "./peer-backlog.ts";
 import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
-import { RecordSync, type SyncResult } from "./record-sync.ts";
+import { noResult, RecordSync, type RecordValues, type SyncResult } from "./record-sync.ts";
 import { NO_STATE, type SubjectState, shardOf } from "./records.ts";
 import { ensureSiteKeys } from "./site-keys.ts";
 import { arnOf, endpointOf, SiteRules } from "./site-rules.ts";
@@ -160,6 +160,14 @@ export class SiteGroup {
     return this.announced(await this.sync.observe());
   }
 
+  /** The response to a peer that pulls these subjects. */
+  async values(subjects: readonly string[]): Promise<RecordValues> {
+    const result = noResult();
+    const values = await this.sync.values(subjects, result);
+    this.announced(result);
+    return values;
+  }
+
   /** The generation of a bucket that is made now: above that of every bucket of this name that this site has known. */
   async nextGeneration(name: string): Promise<number> {
     return generationAfter(await this.recordsOf(BUCKET_PREFIX + name));
@@ -263,7 +271,7 @@ export class SiteGroup {
       peer.isOnline = true;
       peer.lastOnlineMs = clock.nowMs();
       peer.digests = digests;
-      await this.host.adopt(membership);
+      await this.adoptFrom(peer, membership);
 
       // Each node begins at another shard, so that the nodes share a long pull instead of colliding on every subject.
       const shards = await this.differing(digests);
@@ -286,6 +294,16 @@ export class SiteGroup {
       peer.digests = null;
       if (error instanceof RemoteError) peer.isOnline = false;
       throw error;
+    }
+  }
+
+  /** Adopts a peer's list of sites. A list that is refused must not keep the peer's revocations from arriving. */
+  private async adoptFrom(peer: PeerState, membership: Membership): Promise<void> {
+    try {
+      await this.host.adopt(membership);
+    } catch (error) {
+      if (!(error instanceof SiteError) || error.code !== "Invalid") throw error;
+      this.warn(peer.site.name, "", error);
     }
   }
 

@@ -12,12 +12,13 @@ import type { Finding } from "#base/observe/status/status-summary.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import type { RuleSet, RuleSource } from "#features/replication/rule-cache.ts";
 import type { RemoteTarget } from "#features/replication/targets.ts";
-import { SiteError } from "./errors.ts";
+import { invalid, SiteError } from "./errors.ts";
 import { noteGroup } from "./former-groups.ts";
 import { RecordLedger } from "./ledger.ts";
 import {
   adopted,
   changeMembership,
+  isFromFarFuture,
   MEMBERSHIP_PATH,
   type Membership,
   merged,
@@ -155,7 +156,7 @@ export class SiteReplication implements RuleSource, GroupHost {
   /**
    * Merges a list of sites with the stored one. The site leaves its group if the result lacks it or has no other site.
    * `secrets` is null for a list from a peer. Root hands over the new ones with its list, which is then also taken by a
-   * site without a group. Throws SiteError for a list of another group.
+   * site without a group. Throws SiteError for a list of another group, or from the far future.
    */
   async adopt(membership: Membership, secrets: PairSecrets | null = null): Promise<void> {
     const { id, iam, objects, documents, register } = this.deps;
@@ -165,6 +166,9 @@ export class SiteReplication implements RuleSource, GroupHost {
 
     const nowMs = objects.clock.nowMs();
     const before = await readMembership(documents);
+    if (isFromFarFuture(membership, before?.membership, nowMs)) {
+      throw invalid("The list of sites is dated more than a year ahead. Check the clocks of all sites.");
+    }
     if (before !== null) await noteGroup(documents, before.membership, id, nowMs);
 
     const inheritance = secrets === null ? null : await this.minio.inheritance();

@@ -44,8 +44,8 @@ export const SITE_MUTANTS: readonly Mutant[] = [
   policyMutant(
     "a concurrent change keeps a bucket's policy out",
     "src/features/sites/bucket-records.ts",
-    "bucket !== null && overrides !== undefined",
-    "false",
+    "if (mustReset || revokes) return;",
+    "if (mustReset) return;",
   ),
   revocationMutant(
     "the last writer wins over a revocation",

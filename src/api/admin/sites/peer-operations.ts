@@ -36,8 +36,8 @@ const HANDLERS: Handlers = {
     subjects: [...(await context.sites.requireGroup().sync.ledger.shard(shard))],
   }),
   async values({ context }, { subjects }) {
-    const values = await context.sites.requireGroup().sync.values(subjects);
-    return { values: [...values].map(([subject, fields]) => [subject, [...fields]]) };
+    const sent = await context.sites.requireGroup().values(subjects);
+    return { values: [...sent].map(([subject, { state, values }]) => [subject, state, [...values]]) };
   },
   backlog(call) {
     const caller = callerOf(call);
