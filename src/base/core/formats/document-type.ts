@@ -16,6 +16,9 @@ import { FormatError } from "../format-error.ts";
 /** A newer release has written the document. It is no FormatError, because callers replace what is damaged. */
 export class NewerDocumentError extends OperatingError<"NewerDocument"> {}
 
+/** A value does not fit its type's schema, and was not stored. It is no FormatError, because nothing is damaged. */
+export class InvalidDocumentError extends OperatingError<"InvalidDocument"> {}
+
 /**
  * Returns a NewerDocumentError, and rethrows any other error. Use it in a `catch` that confines the refusal to one
  * document.
@@ -54,7 +57,7 @@ export interface SealedDocuments {
   remove(path: string): Promise<void>;
 }
 
-/** One document. Its methods throw what the store and `decode` throw. */
+/** One document. Its methods throw what the store, `encode` and `decode` throw. */
 export interface StoredDocument<T> {
   /** Reads the document, or returns null if there is none. Throws the errors of the store and of `decode`. */
   read(): Promise<T | null>;
@@ -88,9 +91,21 @@ export function documentType<T extends object>(spec: DocumentSpec<T>): DocumentT
 export class DocumentType<T extends object> {
   constructor(readonly spec: DocumentSpec<T>) {}
 
+  /**
+   * Encodes a document. Throws InvalidDocumentError if `parse` would refuse the result. That is no assertion, because
+   * the value may stem from a client or a peer. The error quotes no content, which may be secret.
+   */
   encode(value: T): Uint8Array {
-    const document = { version: this.spec.version, ...value };
-    return Buffer.from(JSON.stringify(document, (_, inner: unknown) => withUnknownFields(inner)));
+    const { name, version, schema } = this.spec;
+    const text = JSON.stringify({ version, ...value }, (_, inner: unknown) => withUnknownFields(inner));
+
+    // The text is checked instead of the value, because JSON turns NaN into null and drops what is undefined.
+    const { version: _, ...fields } = JSON.parse(text) as Fields;
+    const issue = schema.safeParse(fields).error?.issues[0];
+    if (issue !== undefined) {
+      throw new InvalidDocumentError("InvalidDocument", `${name} was not stored: ${String(issue.path[0])} is invalid`);
+    }
+    return Buffer.from(text);
   }
 
   /**
@@ -147,7 +162,7 @@ export class DocumentType<T extends object> {
 
     return {
       read: async () => this.decode(await documents.read(path), path),
-      write: (value) => documents.write(path, this.encode(value)),
+      write: async (value) => await documents.write(path, this.encode(value)),
       remove: () => documents.remove(path),
       change: async (edit) => {
         await documents.change(path, async (bytes) => {

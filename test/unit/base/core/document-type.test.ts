@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { z } from "zod";
 import { FormatError } from "#base/core/format-error.ts";
-import { documentType, NewerDocumentError } from "#base/core/formats/document-type.ts";
+import { documentType, InvalidDocumentError, NewerDocumentError } from "#base/core/formats/document-type.ts";
 import { MemoryDocuments } from "../../../support/memory-documents.ts";
 
 const schema = z.object({
@@ -37,6 +37,16 @@ test("a document is written with its version, read without it, changed and remov
 
   await document.change(() => "remove");
   expect(store.size).toBe(0);
+});
+
+test.each([Number.NaN, Number.POSITIVE_INFINITY, "secret", undefined])("the number %p is not stored", async (id) => {
+  const { document, store } = stored(null);
+  await document.write(EMPTY);
+
+  const invalid = { ...EMPTY, entries: [{ id: id as number }] };
+  await expect(document.change(() => invalid)).rejects.toBeInstanceOf(InvalidDocumentError);
+  await expect(document.write(invalid)).rejects.toThrow("<name> was not stored: entries is invalid");
+  expect([store.writes, await document.read()]).toEqual([1, EMPTY]);
 });
 
 test("a document of an earlier version is read", async () => {
