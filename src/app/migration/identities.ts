@@ -7,13 +7,14 @@ import { z } from "zod";
 import { unzip } from "#base/core/formats/unzip.ts";
 import { fetchBody, type Server } from "#base/remote/copy/server.ts";
 import { RemoteError } from "#base/remote/errors.ts";
-import { MINIO_SITE_KEY } from "#domain/iam/key-parent.ts";
 import type { ImportTally } from "./report.ts";
 
 const FOLDER = "iam-assets/";
 const ARCHIVE_BYTES_MAX = 256 * 1024 * 1024;
 /** The target commits each entry, and responds after the last one. */
 const ENTRIES_PER_REQUEST = 200;
+/** MinIO's site replication owns this key, which has all rights. */
+const SITE_ACCOUNT = "site-replicator-0";
 
 const ENTRIES = z.record(z.string(), z.record(z.string(), z.unknown()));
 const FAILURES = z.object({
@@ -64,7 +65,7 @@ export async function copyIdentities(
   for (const { file, noun, fields } of FILES) {
     const wanted = new Map(source(file));
     const present = target(file);
-    if (file === "svcaccts.json") wanted.delete(MINIO_SITE_KEY);
+    if (file === "svcaccts.json") wanted.delete(SITE_ACCOUNT);
 
     const normalized = (entry: Entry): string => canonical(fields.map((field) => ({ [field]: entry[field] })));
     const changed = [...wanted].filter(([name, entry]) => {

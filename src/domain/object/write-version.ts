@@ -180,7 +180,7 @@ export class VersionWrite {
 
   /**
    * Whether the change may have the time that it names, if any. Lifecycle counts a version's noncurrent days from the
-   * time of its successor, so a client that chose that time could destroy old versions without the permission to delete.
+   * time of its successor, so a client that chose that time could destroy old versions without permission to delete.
    * A sender's choice is authorized by `changeBy`, and the server only keeps the times of versions that it has.
    */
   private mayHaveItsTime(change: VersionChange): boolean {

@@ -44,7 +44,7 @@ const READS_AT_ONCE = 16;
  * A subject's values by field, with the entries that describe exactly these values. The entries of an earlier response
  * would not do: a user who changes the subject faster than a pull takes could keep all its fields from arriving.
  */
-export interface SentSubject {
+interface SentSubject {
   readonly state: SubjectState;
   readonly values: ReadonlyMap<string, string>;
 }

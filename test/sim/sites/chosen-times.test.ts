@@ -1,6 +1,6 @@
 /**
- * A writer who may not delete sends an old date wherever a request can carry one. Lifecycle must still count the days of
- * the versions before from now. SFTP has no row: it ignores times, and uploads by PutObject or in parts.
+ * A writer who may not delete sends an old date wherever a request can carry one. Lifecycle must still count the days
+ * of replaced versions from now. SFTP has no row: it ignores times, and uploads by PutObject or in parts.
  */
 import { expect, test } from "bun:test";
 import { OPERATIONS } from "#api/s3/operations.ts";

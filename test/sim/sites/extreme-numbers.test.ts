@@ -5,7 +5,7 @@ import { identityPath } from "#domain/iam/iam-state.ts";
 import type { Membership } from "#features/sites/membership.ts";
 import { shardOf } from "#features/sites/records.ts";
 import type { PeerState, SiteGroup } from "#features/sites/site-group.ts";
-import { addUser, SYNCED_MS, userNamed } from "./credentials.ts";
+import { addUser, iamOf, SYNCED_MS } from "./credentials.ts";
 import type { Deployment } from "./deployment.ts";
 import { World } from "./world.ts";
 
@@ -44,7 +44,7 @@ async function offer(from: Deployment, membership: Membership): Promise<void> {
 }
 
 test("in a list of sites", async () => {
-  const { world, a, b } = await joined("b");
+  const { world, a, b } = await joined("b", "c");
   for (const limit of LIMITS) {
     const { membership } = groupOf(b);
     const later = { ...membership, revision: { ...membership.revision, timeMs: membership.revision.timeMs + 1 } };
@@ -54,7 +54,7 @@ test("in a list of sites", async () => {
   await a.expel(b);
   await a.restart();
   await a.put("k", "content");
-  expect(a.parts.sites.group).toBeNull();
+  expect(groupOf(a).membership.sites.map(({ name }) => name)).toEqual(["a", "c"]);
   world.end();
 });
 
@@ -72,7 +72,7 @@ test("in a record", async () => {
   await a.admin("DELETE", "remove-user", { query: { accessKey: "anna" } });
   await a.restart();
   await world.time.pass(2 * SYNCED_MS);
-  expect([await a.admits(userNamed("anna")), await c.admits(userNamed("anna"))]).toEqual([false, false]);
+  expect([iamOf(a).find("anna"), iamOf(c).find("anna")]).toEqual([null, null]);
   world.end();
 });
 
@@ -93,7 +93,7 @@ test("a site whose clock was years ahead can still revoke, and leave", async () 
   await b.restart();
   await b.admin("DELETE", "remove-user", { query: { accessKey: "anna" } });
   await world.time.pass(2 * SYNCED_MS);
-  expect(await a.admits(userNamed("anna"))).toBe(false);
+  expect(iamOf(a).find("anna")).toBeNull();
 
   await b.expel(a);
   expect(b.parts.sites.group).toBeNull();

@@ -5,6 +5,7 @@
 import { expect, test } from "bun:test";
 import { unzipped } from "#api/admin/zip-archive.ts";
 import { logIn } from "#api/sftp/logins.ts";
+import type { Login } from "#api/sftp/messages.ts";
 import { OperatingError } from "#base/core/errors.ts";
 import type { JsonObject } from "#domain/iam/documents.ts";
 import { canonicalIdOf, ROOT_ACCOUNT_ID } from "#domain/iam/principal.ts";
@@ -32,7 +33,7 @@ const USERS = ["anna", "tls:ben"];
 const SITE_KEYS = ["site-replicator-0", "sherd-site-0123456789ab"];
 const NAMES = ["root", ROOT_OF_B, "/root", ...SITE_KEYS, ...USERS];
 const CLAIMS: readonly JsonObject[] = [{ sub: "x" }, { iss: "x" }, { roleArn: "x" }, { ldapUser: "x" }];
-const HARMLESS = ["s3:ListAllMyBuckets"];
+const HARMLESS: readonly string[] = ["s3:ListAllMyBuckets"];
 
 interface Source {
   /** What the caller may do. */
@@ -73,7 +74,7 @@ const SOURCES: Record<string, Source> = {
   "the DN of an SFTP login": {
     use(site, name) {
       const deps = { ...stsOf(site, { ldap: directoryOf(name) }), authorities: null };
-      return site.do(logIn(deps, { user: "someone=ldap", proof: { password: "password" }, address: "" }));
+      return site.do(logIn(deps, { user: "someone=ldap", proof: { password: "password" }, address: "" } as Login));
     },
   },
   "the subject of an OpenID token": { use: (site, name) => signInByOpenId(site, name, "caller") },
