@@ -61,7 +61,7 @@ const session = (iam: IamStore, parent: string): Promise<StoredIdentity> =>
   addSession(iam, {
     parent,
     groups: [],
-    claims: {},
+    claims: parent === "root" ? {} : { sub: parent }, // a provider's users need not exist here
     expiresMs: clock.nowMs() + 31_536_000_000,
     policy: "",
     tokenRevokeType: "",

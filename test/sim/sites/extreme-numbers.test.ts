@@ -58,7 +58,7 @@ test("in a list of sites", async () => {
   world.end();
 });
 
-test("in a record", async () => {
+test("in a record [slow]", async () => {
   const { world, a, b, c } = await joined("b", "c");
   const { ledger } = groupOf(b).sync;
   const honest = (await b.do(ledger.shard(shardOf(ANNA)))).get(ANNA);
