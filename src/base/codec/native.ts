@@ -348,6 +348,11 @@ function openLibrary(file: string): { readonly library: string; readonly symbols
   try {
     const library = loadable(file);
     lacksMemoryFile = process.platform === "linux" && library === file;
+    // Bun could load a file that is embedded in the executable, but SQLite needs the library too, and cannot.
+    if (lacksMemoryFile && file.startsWith("/$bunfs/")) {
+      throw new Error("the kernel must support memfd_create, which came with Linux 3.17");
+    }
+
     return { library, symbols: dlopen(library, SYMBOLS).symbols as unknown as CodecSymbols };
   } catch (error) {
     throw codecLoadError(error, lacksMemoryFile);
