@@ -99,7 +99,7 @@ export function commandHelp(name: CommandName): string {
     flags.length === 0 ? "" : `Flags:\n${table(flags)}`,
     name === "server" ? `Environment:\n${table(CREDENTIALS)}` : "",
     name === "server" ? "Run sherd help settings for all flags and variables." : "",
-    opensDrives && name !== "server" ? `${onDrives} with the same environment and flags as the server.` : "",
+    opensDrives && name !== "server" ? `${onDrives} as the server's user, with the same environment and flags.` : "",
     `Exit codes:\n${table(exitCodeRows(name))}`,
   ]);
 }

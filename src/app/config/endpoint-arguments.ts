@@ -16,6 +16,11 @@ const QUOTES = /^["'“”‘’`]|["'“”‘’`]$/;
 export function endpointsOf(command: string, positional: readonly string[], env: Environment): readonly string[] {
   const [name, endpoints] = positional.length > 0 ? ["", positional] : ofVariable(["SHERD_VOLUMES", ...OF_MINIO], env);
   if (endpoints.length === 0) {
+    if (command === "heal") {
+      throw new UsageError(
+        "sherd heal needs a server or drives: for example sherd heal prod, or sherd heal ./data{1...4}",
+      );
+    }
     throw new UsageError(`sherd ${command} needs the drives: for example sherd ${command} ./data{1...4}`);
   }
 

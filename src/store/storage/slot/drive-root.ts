@@ -264,7 +264,8 @@ export async function explainErrno({ disk, path }: Pick<SlotFolder, "disk" | "pa
     const who = `${part} belongs to user ${userName(owner)}, sherd runs as user ${userName(own)}`;
     return `${errnoText(errno)}: ${who}: chown -R ${own} ${path}`;
   }
-  return `${errnoText(errno)}: sherd runs as user ${userName(own)}: check the permissions of ${path} and of its parent directories`;
+  const advice = `check the permissions of ${path}, of the files in it, and of its parent directories`;
+  return `${errnoText(errno)}: sherd runs as user ${userName(own)}: ${advice}`;
 }
 
 function userName(id: number): string {

@@ -61,6 +61,7 @@ describe("commands", () => {
     });
     expect(parseCommandLine(["server", "/x"], { MINIO_VOLUMES: "/y" })).toMatchObject({ endpoints: ["/x"] });
     expect(refusal(["server"])).toContain("needs the drives");
+    expect(refusal(["heal"])).toContain("needs a server or drives");
   });
 
   test("MinIO's variables for drives count in MinIO's order, and must agree with the command line", () => {
