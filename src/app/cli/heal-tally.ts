@@ -28,13 +28,16 @@ export class HealTally {
   /** Items that an offline drive should have. They may have one of the outcomes above too. */
   unchecked = 0;
   private lastName = "";
+  private lastVersionId = "";
 
   add(item: HealedItem): Outcome {
     if (item.type === "object") {
-      // The versions of a key arrive together.
+      // The versions of a key arrive together. Keys that the caller may not list all have the same name, but no key
+      // has the same version twice.
       const name = `${item.bucket}/${item.key}`;
-      if (name !== this.lastName) this.objects++;
+      if (name !== this.lastName || item.versionId === this.lastVersionId) this.objects++;
       this.lastName = name;
+      this.lastVersionId = item.versionId;
       this.versions++;
     }
 
