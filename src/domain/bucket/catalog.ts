@@ -12,6 +12,7 @@ import { type Backoff, delayAfter } from "#base/core/backoff.ts";
 import { Emitter } from "#base/core/emitter.ts";
 import { FormatError } from "#base/core/format-error.ts";
 import { GO_ZERO_TIME } from "#base/core/formats/go-time.ts";
+import { mapLimit } from "#base/core/map-limit.ts";
 import { messageOf } from "#base/core/message-of.ts";
 import { Pace } from "#base/core/pace.ts";
 import { processLocks } from "#base/core/process-locks.ts";
@@ -150,6 +151,8 @@ export class BucketCatalog {
   private readonly removing = processLocks();
   /** Buckets still to be prefetched. Null means all. */
   private readonly unread = new Set<string | null>();
+  /** The buckets whose settings were damaged when they were last read. */
+  private readonly damaged = new Set<string>();
   private readingAhead: Promise<void> | null = null;
   private isStopped = false;
   private nextWarningMs = 0;
@@ -252,6 +255,7 @@ export class BucketCatalog {
 
     try {
       const bucket = await this.load(name, entry.bucket);
+      this.damaged.delete(name);
       entry.bucket = bucket;
       entry.readMs = beganMs;
       entry.triedMs = beganMs;
@@ -260,6 +264,7 @@ export class BucketCatalog {
     } catch (error) {
       if (!(error instanceof UnreadableBucket)) throw error;
       this.warn(name, error);
+      if (error.isDamaged) this.damaged.add(name);
 
       if (entry.bucket === null || !isCurrent() || !this.register.isGood) throw error;
       entry.triedMs = this.clock.elapsedMs();
@@ -268,6 +273,17 @@ export class BucketCatalog {
       entry.loading = null;
       if (entry.bucket === null && isCurrent()) this.cache.delete(name);
     }
+  }
+
+  /** Reads the settings again that were found damaged, and returns the names of the buckets that still are. */
+  async stillDamaged(): Promise<string[]> {
+    const reread = (name: string): Promise<unknown> =>
+      this.get(name).catch((error: unknown) => {
+        if (!(error instanceof QuorumError)) throw error;
+      });
+
+    await mapLimit([...this.damaged], READS_AT_ONCE, reread);
+    return [...this.damaged].sort();
   }
 
   private warn(bucket: string, error: unknown): void {

@@ -148,3 +148,23 @@ test.each(LAYOUTS)("$name: an unreadable folder stops only its own bucket's list
   await waitFor("a status without problems", async () => (await problems()) === "[]");
   expect((await client.put("/photos/large", body + body)).code).toBe("XMinioAdminBucketQuotaExceeded");
 });
+
+test.each(LAYOUTS)("$name: the status names a bucket with damaged settings until they are restored", async (layout) => {
+  const { start, pathsOf } = storeOf(layout);
+  await using first = await start();
+  await first.client.put("/photos", "");
+  await first.stop();
+
+  const files = pathsOf(".minio.sys/buckets/photos/.metadata.bin/xl.meta");
+  const intact = new Map(files.map((path) => [path, readFileSync(path)]));
+  for (const path of files) writeFileSync(path, "damaged");
+
+  await using server = await start();
+  const isReported = async (): Promise<boolean> =>
+    (await statusOf(server.client)).problems.some(({ text }) => text.includes("settings of photos are damaged"));
+  await waitFor("the status to name the bucket", isReported);
+  expect((await statusOf(server.client)).state).not.toBe("safe");
+
+  for (const [path, bytes] of intact) writeFileSync(path, bytes);
+  await waitFor("the status to forget the bucket", async () => !(await isReported()));
+});

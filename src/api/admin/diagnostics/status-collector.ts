@@ -34,9 +34,9 @@ import type { PoolMoves } from "#store/move/pool-moves.ts";
 import type { Resizer } from "#store/move/resizer.ts";
 import { runningMoves } from "#store/move/status-rows.ts";
 import type { NodesSeen } from "../nodes-seen.ts";
+import { damagedSettingsFindings, quotaFindings } from "./bucket-findings.ts";
 import type { NodeSample, NodeSamples } from "./node-samples.ts";
 import { ObjectBytes } from "./object-bytes.ts";
-import { quotaFindings } from "./quota-findings.ts";
 import { contentsOf, diskToleranceOf, sharedDisksOf } from "./space-facts.ts";
 
 type Fault = NonNullable<NodeSample["faults"]>[number];
@@ -57,7 +57,7 @@ const NOT_ONLINE: readonly DriveRow["state"][] = ["unreachable", "offline", "dam
 
 export interface StatusSources {
   readonly pools: Pools;
-  readonly buckets: Pick<BucketCatalog, "list">;
+  readonly buckets: Pick<BucketCatalog, "list" | "stillDamaged">;
   readonly healReports: HealReports;
   readonly moves: PoolMoves;
   readonly resizer: Resizer | null;
@@ -135,6 +135,7 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
 
   // If the size of all objects is known, so is the usage of every bucket.
   const quotas = objectBytes === null ? await unlessNoQuorum(quotaFindings(pools, sources.buckets)) : null;
+  const damagedSettings = await damagedSettingsFindings(sources.buckets);
 
   const reported = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
   const faults = new Map(reported.map((fault) => [fault.driveId, fault]));
@@ -183,7 +184,7 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
     replication: replication === null ? [] : targetRows(replication),
     stuckQueues: partsOfQueues([...ofNodes, ...outboxes]).map(queueRow),
     stuckLoops: loopRows(sampled),
-    findings: [...findingsOf(sampled), ...quarantine, ...(quotas ?? [])],
+    findings: [...findingsOf(sampled), ...quarantine, ...damagedSettings, ...(quotas ?? [])],
   };
   return { ...evaluateStatus(facts), ...facts };
 }
