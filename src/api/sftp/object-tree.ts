@@ -69,11 +69,13 @@ export class ObjectTree {
     if (file !== null) return file;
     if (path.bucket === "") return this.directory("/");
 
+    // A user who may read the key learns that it is missing, even if the listing is denied.
+    const isFileDenied = denial !== null;
     const listing = this.bucketOf(path).list({ ...listingOf(path), keysMax: 1 });
     const page = await listing.catch(unlessDenied);
     // A user who may only write, or only use a prefix, must still be able to enter the bucket.
     if (path.key === "" || (page !== null && page.entries.length > 0)) return this.directory(path.key);
-    throw page === null ? denial : new SftpError("noSuchFile", "No such file or directory.");
+    throw page === null && isFileDenied ? denial : new SftpError("noSuchFile", "No such file or directory.");
   }
 
   /** Yields the entries of a directory, a page at a time. */

@@ -125,6 +125,16 @@ describe.if(HAS_CLIENT)(`SFTP${HAS_CLIENT ? "" : " (skipped: OpenSSH's client is
     expect(readdirSync(cwd)).not.toContain("leaked");
   });
 
+  test("a user who may read a file but not list its directory learns that the file is missing", async () => {
+    const Statement = [{ Effect: "Allow", Action: ["s3:GetObject"], Resource: ["arn:aws:s3:::files/a dir/*"] }];
+    const sealed = { accessKey: "getter", secretKey: "getter-secret", policy: { Version: "2012-10-17", Statement } };
+    await root.call("PUT", "add-service-account", { sealed });
+
+    const commands = '-cd "/files/a dir/missing"\n-cd /files/missing';
+    const { error } = await sftp({ user: "getter", password: sealed.secretKey }, commands);
+    expect(error.match(/No such file|Permission denied/g)).toEqual(["No such file", "Permission denied"]);
+  });
+
   test("no path leads to another API than S3", async () => {
     const paths = ["/minio/admin/v3/export-iam", "/files/../minio/admin/v3/info", "/minio/v2/metrics/node"];
     const commands = [...paths, "/minio/health/live"].map((path) => `-get ${path} leaked`);
