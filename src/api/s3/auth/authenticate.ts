@@ -375,6 +375,8 @@ function authenticateV2(request: HttpRequest, query: Query, options: AuthOptions
   const found = identityOfKey(claim.accessKey, options);
   const { method, rawPath: path } = request;
   const headers = isPresigned ? headersOfUrl(query, request.headers) : request.headers;
+  if (headers === null) throw mismatch();
+
   const wanted = signaturesV2({ method, path, hostBucket, query, headers, date: date.text }, found.secretKey);
   if (!wanted.some((signature) => sameSignature(signature, claim.signature))) throw mismatch();
 

@@ -121,6 +121,20 @@ describe("a link with Signature Version 2", () => {
     const digested = linkOf("PUT", "/private/linked", { "Content-MD5": md5Header("x")["content-md5"] ?? "" });
     expect((await put(digested, {}, "other")).code).toBe("BadDigest");
   });
+
+  test("keeps its holder from dropping or changing a signed header", async () => {
+    const signed = linkOf("PUT", "/private/linked", { "x-amz-meta-a": "1", "x-amz-tagging": "scan=pending" });
+
+    // In the string to sign, a second value of one header must not pass for the next header.
+    const swallowed = signed.replace("x-amz-tagging=", "x-amz-meta-a=x-amz-tagging%3A");
+    expect((await put(swallowed)).code).toBe("SignatureDoesNotMatch");
+    expect((await put(swallowed.replace("x-amz-meta-a=1&", ""), { "x-amz-meta-a": "1" })).status).toBe(403);
+
+    // The signature ignores blanks around a value, so they must have no effect.
+    expect((await put(signed.replace("x-amz-tagging=", "x-amz-tagging=%20"))).status).toBe(200);
+    const { text } = await s3.call("GET", "/private/linked", { query: "tagging" });
+    expect(text).toContain("<Key>scan</Key>");
+  });
 });
 
 describe("credentials of another service", () => {
