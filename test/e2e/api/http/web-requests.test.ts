@@ -104,6 +104,15 @@ describe("a link with Signature Version 2", () => {
     expect((await put(query, repeated)).status).toBe(200);
   });
 
+  test("may get a parameter without a value, unless that could select another operation", async () => {
+    const link = linkOf("GET", "/private/k");
+    const get = (added: string): Promise<Answer> => anonymous("GET", "/private/k", { query: `${link}&${added}` });
+
+    for (const added of ["v=", "download"]) expect((await get(added)).text).toBe("content");
+    for (const added of ["attributes", "tagging", "x-amz-meta-a="]) expect((await get(added)).status).toBe(403);
+    expect((await put(`${linkOf("PUT", "/private/linked")}&unknown`)).code).toBe("NotImplemented");
+  });
+
   test("fixes the type and the digest that it names, and no type can be added", async () => {
     const typed = linkOf("PUT", "/private/linked", { "Content-Type": "image/png" });
     await put(typed);
