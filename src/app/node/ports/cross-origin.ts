@@ -28,20 +28,21 @@ export function serveToPage(exchange: HttpExchange, rules: readonly CorsRule[], 
  * for the name of a header. No fixed list can replace it, because users choose the names of their metadata.
  */
 export function withExposedHeaders(exchange: HttpExchange): HttpExchange {
-  return withHeaders(exchange, (headers) => (allowsCredentials(headers) ? withoutWildcard(headers) : headers));
+  return withHeaders(exchange, (headers) => (allowsCredentials(headers) ? withNamesExposed(headers) : headers));
 }
 
 function allowsCredentials(headers: HeaderList): boolean {
   return headers.some(([name]) => name === "Access-Control-Allow-Credentials");
 }
 
-function withoutWildcard(headers: HeaderList): HeaderList {
+/** The rule's own list stays, because a browser applies the list of a 304 to all headers of its cached response. */
+function withNamesExposed(headers: HeaderList): HeaderList {
   // The connection adds Date later. SDKs read it to correct their clocks.
   const names = ["Date", ...headers.map(([name]) => name).filter((name) => !name.startsWith("Access-Control-"))];
 
   return headers.map(([name, value]) => {
     const exposesAll = name === "Access-Control-Expose-Headers" && value.split(", ").includes("*");
-    return [name, exposesAll ? names.join(", ") : value];
+    return [name, exposesAll ? [value, ...names].join(", ") : value];
   });
 }
 

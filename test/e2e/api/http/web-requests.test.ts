@@ -305,6 +305,16 @@ describe("a page of another origin", () => {
     }
     expect(exposed(await postForm("/private", { key: "posted" }, { headers }))).toContain("location");
   });
+
+  test("still reads a cached object's headers after a 304, whose list replaces the cached one", async () => {
+    const { status, headers } = await s3.call("GET", "/private/k", {
+      headers: { origin: ORIGIN, "if-none-match": "*" },
+    });
+    const exposed = headers.get("access-control-expose-headers")?.split(", ");
+
+    expect(status).toBe(304);
+    expect(exposed).toEqual(expect.arrayContaining(["*", "Content-Disposition", "x-amz-version-id"]));
+  });
 });
 
 test("whitespace may precede an XML declaration", async () => {
