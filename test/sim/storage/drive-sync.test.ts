@@ -6,11 +6,25 @@ import { describe, expect, test } from "bun:test";
 import { loadCodec } from "#base/codec/native.ts";
 import { isFulfilled } from "#base/core/fan-out.ts";
 import { Errno, Op, step } from "#base/sys/disk.ts";
+import { SYSTEM_BUCKET, uploadPath } from "#store/storage/drive/paths.ts";
 import { DriveSync } from "#store/storage/files/drive-sync.ts";
 import type { LocalDrive } from "#store/storage/local/local-drive.ts";
 import { repairLog } from "#store/storage/repair/repair-log.ts";
 import { SimulatedClock, seededRng } from "../../support/seeded.ts";
-import { DELETE, keyOf, LOG_FOLDER, must, openDrive, ROOT, SMALL_LOG, tagAt, terms, write } from "../one-drive.ts";
+import {
+  DELETE,
+  keyOf,
+  LOG_FOLDER,
+  must,
+  openDrive,
+  put,
+  ROOT,
+  SMALL_LOG,
+  tagAt,
+  tagOf,
+  terms,
+  write,
+} from "../one-drive.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import type { SyncMode } from "../simulated-files.ts";
 import { getBytes, mounts, putBytes, simulatedStore } from "../simulated-store.ts";
@@ -109,6 +123,26 @@ describe.each(LAYOUTS.map((layout) => [layout.name, layout] as const))("on %s", 
       }
     }
   });
+});
+
+const UPLOAD_LAYOUTS: readonly Layout[] = [
+  { name: "a network file system", mode: "remote" },
+  { name: "FUSE", mode: "fuse" },
+  { name: "a mounted uploads folder", mode: "local", inner: { path: `${ROOT}/.minio.sys/multipart`, mode: "remote" } },
+];
+
+test.each([...UPLOAD_LAYOUTS])("on $name, a multipart upload survives a checkpoint and a power cut", async (layout) => {
+  const key = { bucket: SYSTEM_BUCKET, path: uploadPath("bucket", "key", "upload") };
+  const disk = await diskOf(layout);
+  const drive = await openDrive(disk, QUIET);
+  must(await drive.commit(key, put(LATER, "begun"), terms(LATER)));
+  must(await drive.settle(key, LATER));
+  await drive.flush();
+
+  for (let seed = 0; seed < CUTS; seed++) {
+    const after = await openDrive(disk.afterCrash(seed, "any"), QUIET);
+    expect([seed, tagOf(must(await after.read(key)).meta)]).toEqual([seed, "begun"]);
+  }
 });
 
 describe.each([

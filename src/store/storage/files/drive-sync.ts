@@ -79,7 +79,10 @@ export class DriveSync {
   readonly barrier: string | null;
 
   private readonly system: string;
-  /** Whoever writes in these folders also syncs there. Their names are never used twice, and would fill the memory. */
+  /**
+   * Whoever writes in these folders also syncs there, except for the xl.meta of an upload, which comes from the log.
+   * Their names are never used twice, and would fill the memory.
+   */
   private readonly stagingFolders: readonly string[];
   /** The noted paths, each with whether it is a file whose content needs the sync. */
   private noted = new Map<string, boolean>();
@@ -253,7 +256,8 @@ export class DriveSync {
 
   /** Notes the directories that lead to a path, and with `isFile` the path itself. */
   private note(path: string, isFile: boolean): void {
-    const staging = this.stagingFolders.find((folder) => path.startsWith(`${folder}/`));
+    const isOfUpload = path.startsWith(`${this.system}/multipart/`) && path.endsWith(`/${META_FILE}`);
+    const staging = isOfUpload ? undefined : this.stagingFolders.find((folder) => path.startsWith(`${folder}/`));
     if (isFile && staging === undefined) this.noted.set(path, true);
 
     for (const directory of directoriesUpTo(staging ?? parentOf(path), this.options.root)) {
