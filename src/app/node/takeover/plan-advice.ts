@@ -34,7 +34,11 @@ export interface PlanDeps {
   readonly whyNotFormatted: (drives: readonly string[]) => Promise<string | null>;
   readonly settings: PlannedSettings;
   readonly onProgress?: (done: number, total: number) => void;
-  readonly options: KmsOptions & { readonly rootUser: string; readonly rootPassword: string };
+  readonly options: KmsOptions & {
+    readonly rootUser: string;
+    readonly rootPassword: string;
+    readonly acceptLoss: boolean;
+  };
 }
 
 export interface PlanAdvice {
@@ -48,7 +52,9 @@ export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps):
   const obstacles = problemsOf(found);
   if (obstacles.length > 0) return advice(notes, obstacles, false);
 
-  const assessed = pools.map(({ drives, setSize }) => peekFormats(deps.files, drives, setSize));
+  const assessed = pools.map(({ drives, setSize }) =>
+    peekFormats(deps.files, drives, setSize, deps.options.acceptLoss),
+  );
   for (const { notes: more, obstacle } of assessed) {
     notes.push(...more);
     if (obstacle !== null) obstacles.push(obstacle);

@@ -19,18 +19,20 @@ function idPathOf(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/${SYSTEM_PATHS.sherd}/${REBUILD_ID_NOTE}`;
 }
 
-function pathOf(root: string): string {
+/** Returns the path of the flag of the drive at `root`. */
+export function rebuildFlagPath(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/${SYSTEM_PATHS.sherd}/rebuild`;
 }
 
 /** Durably marks the drive at the absolute path `root` as being rebuilt. Throws RebuildFlagError if that fails. */
 export async function setRebuildFlag(disk: Disk, root: string): Promise<void> {
   let { error } = await disk.run([
-    step.mkdirPath(pathOf(root).slice(0, -"/rebuild".length), root),
+    step.mkdirPath(rebuildFlagPath(root).slice(0, -"/rebuild".length), root),
     step.unlink(idPathOf(root), Ignore.enoent),
-    step.writeFile(pathOf(root), new TextEncoder().encode(TEXT), { sync: true }),
+    step.writeFile(rebuildFlagPath(root), new TextEncoder().encode(TEXT), { sync: true }),
   ]);
-  for (const directory of directoriesUpTo(parentOf(pathOf(root)), root)) error ||= await syncDirectory(disk, directory);
+  for (const directory of directoriesUpTo(parentOf(rebuildFlagPath(root)), root))
+    error ||= await syncDirectory(disk, directory);
   if (error === 0) return;
 
   const explanation = `${root} cannot be marked as being rebuilt: ${errnoText(error)}`;
@@ -42,17 +44,18 @@ export async function setRebuildFlag(disk: Disk, root: string): Promise<void> {
  * copies.
  */
 export async function hasRebuildFlag(disk: Disk, root: string): Promise<boolean> {
-  const { error } = await disk.run([step.stat(pathOf(root))]);
+  const { error } = await disk.run([step.stat(rebuildFlagPath(root))]);
   return error !== Errno.ENOENT && error !== Errno.ENOTDIR;
 }
 
 /** Durably removes the rebuild flag. Throws RebuildFlagError. */
 export async function clearRebuildFlag(disk: Disk, root: string): Promise<void> {
   let { error } = await disk.run([
-    step.unlink(pathOf(root), Ignore.enoent),
+    step.unlink(rebuildFlagPath(root), Ignore.enoent),
     step.unlink(idPathOf(root), Ignore.enoent),
   ]);
-  for (const directory of directoriesUpTo(parentOf(pathOf(root)), root)) error ||= await syncDirectory(disk, directory);
+  for (const directory of directoriesUpTo(parentOf(rebuildFlagPath(root)), root))
+    error ||= await syncDirectory(disk, directory);
   if (error === 0) return;
 
   const explanation = `the mark of a rebuild on ${root} cannot be removed: ${errnoText(error)}`;

@@ -37,7 +37,7 @@ export interface Permissions {
 }
 
 const REBUILT = "It is rebuilt from the other drives, without a restart.";
-const BRING_BACK =
+export const BRING_BACK =
   "Mount the drive that belongs there, or bring the others back. If they are permanently lost, start with --accept-loss.";
 
 /** The text of a fault in the log. */

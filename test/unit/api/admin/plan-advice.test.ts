@@ -46,7 +46,9 @@ function drivesOf(set: string): string[] {
   const folder = join(root, set);
   mkdirSync(folder, { recursive: true });
   expect(Bun.spawnSync(["tar", "xzf", fixturePath(`takeover/${set}.tar.gz`), "-C", folder]).exitCode).toBe(0);
-  return readdirSync(folder).map((name) => join(folder, name));
+  return readdirSync(folder)
+    .sort()
+    .map((name) => join(folder, name));
 }
 
 describe("drives of MinIO", () => {
@@ -101,6 +103,24 @@ describe("drives of MinIO", () => {
     expect(text).not.toContain("bucket replicated:");
     expect(text).toEndWith("can be taken over\n");
     expect(isPossible).toBe(true);
+  });
+
+  test("are refused if one is empty and too few of the others are intact to rebuild it", async () => {
+    const drives = drivesOf("s2");
+    const [first = "", second = "", empty = ""] = drives;
+    for (const drive of [first, second]) {
+      mkdirSync(join(drive, ".minio.sys/sherd"));
+      writeFileSync(join(drive, ".minio.sys/sherd/rebuild"), "");
+    }
+    rmSync(join(empty, ".minio.sys"), { recursive: true });
+
+    const refused = await plan(drives);
+    expect(refused.text).toContain(`${empty} has no format, and too few drives of its set are intact to rebuild it`);
+    expect(refused.text).not.toContain("is rebuilt from the others");
+    expect(refused.isPossible).toBe(false);
+
+    const accepted = await plan(drives, { SHERD_ACCEPT_LOSS: "on" });
+    expect(accepted.text).toContain(`${empty} has no format: it is formatted, and the objects of its set may be lost`);
   });
 });
 
