@@ -11,6 +11,7 @@ import { mountRefusal, must } from "../../support/mounted-drive.ts";
 import { NodeProcesses } from "../../support/node-processes.ts";
 import type { S3Client } from "../../support/s3-client.ts";
 import { ServerProcess } from "../../support/server-process.ts";
+import { waitFor } from "../../support/wait-for.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-fuse-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -125,8 +126,14 @@ test.skipIf(!canRun)(`a power cut loses nothing in a bucket that is a link to an
   }
   nas.cutPower();
 
-  await using server = await ServerProcess.start(options);
+  await using server = await ServerProcess.start({ ...options, flags: ["--apply-after", "1s"] });
   await expectAll(server.client, objects);
+
+  // An overwrite needs a rename from tmp, which cannot reach the other disk.
+  await putAll(server.client, objectsIn("/bucket/new", [10]));
+  const isExplained = async (): Promise<boolean> =>
+    (await server.client.adminGet("sherd/summary")).text.includes("Move the folder to the drive's own file system");
+  await waitFor("the status to explain the stuck key", isExplained);
 });
 
 test.skipIf(!canRun)(`four nodes on mergerfs store every shard of large uploads ${NEEDS}`, async () => {

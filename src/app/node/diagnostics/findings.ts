@@ -1,10 +1,11 @@
 /** What this node has found wrong with its surroundings, for `sherd status`. */
 
 import type { Finding } from "#base/observe/status/status-summary.ts";
+import { Errno } from "#base/sys/disk.ts";
 import type { IamStore } from "#domain/iam/iam-store.ts";
 import { KmsWatch } from "#domain/kms/kms-watch.ts";
 import { scrubFindings } from "#store/heal/scrub-findings.ts";
-import { errnoRemedy } from "#store/storage/drive/errno-text.ts";
+import { errnoRemedy, errnoText } from "#store/storage/drive/errno-text.ts";
 import { WAIT_MS } from "#store/storage/drive/wait-limits.ts";
 import type { BuiltNode } from "../assembly/build-node.ts";
 import { certificateFindings } from "../facilities/certificate-findings.ts";
@@ -89,9 +90,14 @@ function stuckKeys({ store }: BuiltNode): Finding[] {
     state: "degraded",
     headline: "All data is readable, but some of it cannot leave the commit log.",
     text: `Drive ${text}.`,
-    action:
-      "Fix the path's owner, remove the conflicting file, or delete the key. The key stays readable, and is retried.",
+    action: `${stuckKeyRemedy(text)} The key stays readable, and is retried.`,
   }));
+}
+
+function stuckKeyRemedy(text: string): string {
+  return text.endsWith(errnoText(Errno.EXDEV))
+    ? "Move the folder to the drive's own file system. On mergerfs, mount with category.create=mfs."
+    : "Fix the path's owner, remove the conflicting file, or delete the key.";
 }
 
 function unreadableKeys({ store }: BuiltNode): Finding[] {
