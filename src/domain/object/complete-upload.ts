@@ -14,7 +14,8 @@ import {
   isCombinable,
 } from "#base/codec/checksum.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
-import type { StoredVersion, UploadPart } from "#store/erasure/store.ts";
+import type { StoredVersion, UploadPart, UploadState } from "#store/erasure/store.ts";
+import { uuidOfHex } from "#store/storage/xl-meta/uuid.ts";
 import { encryptionInfo } from "./coding/content.ts";
 import { completionCoding, isCiphertextUpload, maySeeChecksums, shownPartEtags } from "./coding/upload-coding.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
@@ -42,7 +43,7 @@ import {
   uploadChecksum,
 } from "./multipart.ts";
 import { readsForWrite, requireReplaceable } from "./object-lock.ts";
-import { NULL_VERSION, OBJECT_BYTES_MAX, requireConditions } from "./put-object.ts";
+import { NULL_VERSION, needsOwnId, OBJECT_BYTES_MAX, requireConditions } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
 
 const PART_BYTES_MIN = 5 * 1024 * 1024;
@@ -163,7 +164,7 @@ async function discard(ctx: ObjectContext, { bucket, key, uploadId }: CompleteUp
 }
 
 async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUploadRequest): Promise<PutObjectResult> {
-  const state = await ownUploadOf(ctx, request);
+  const state = await uploadToComplete(ctx, request);
   const declared = uploadChecksum(state);
   requireType(request, declared);
 
@@ -239,6 +240,17 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   const tagging = metaUsr.get(TAGGING_KEY) ?? "";
   const expiry = expiryOfNew(bucket, request.key, { sizeBytes, tagging, modTimeNs });
   return { etag, versionId, modTimeNs, checksum, encryption, expiry };
+}
+
+/** Returns the upload, with the id that its version gets under the bucket's present versioning. */
+async function uploadToComplete(ctx: ObjectContext, request: CompleteUploadRequest): Promise<UploadState> {
+  const state = await ownUploadOf(ctx, request);
+  const bucket = await bucketOf(ctx, request.bucket);
+  if (request.replica !== undefined || !needsOwnId(bucket, request.key, state.versionId)) return state;
+
+  // The id is not random, because concurrent Completes on two nodes must make the same version.
+  const hex = createHash("sha256").update(state.ref.uploadId).digest("hex");
+  return { ...state, versionId: uuidOfHex(`${hex.slice(0, 12)}4${hex.slice(13, 16)}8${hex.slice(17, 32)}`) };
 }
 
 function requireSize({ objectSizeBytes }: CompleteUploadRequest, sizeBytes: number): void {

@@ -119,11 +119,15 @@ async function putLinked(
 async function commitContent(
   ctx: ObjectContext,
   request: PutObjectRequest,
-  { bucket, versionId, coding }: PutTarget,
+  target: PutTarget,
   { staged, sizeBytes, etag, checksum, metaSys }: DescribedContent,
 ): Promise<PutObjectResult> {
   const { tagging, storageClass } = request;
+  const { bucket, coding } = target;
   const etagOf = await etagForConditions(ctx, request, request.conditions);
+
+  const present = knownBucket(ctx, bucket.name) ?? (await bucketOf(ctx, bucket.name));
+  const versionId = needsOwnId(present, request.key, target.versionId) ? ctx.rng.uuid() : target.versionId;
   const reads = request.requireBase === undefined ? readsForWrite(bucket, versionId, request.conditions) : "latest";
   const write = new VersionWrite(ctx, bucket, request, sizeBytes);
   write.shown = { etag: etag.shown, sizeBytes };
@@ -152,6 +156,16 @@ async function commitContent(
     encryption: coding.encryption,
     expiry: expiryOfNew(bucket, request.key, { sizeBytes, tagging, modTimeNs }),
   };
+}
+
+/**
+ * Whether a client's write that began as the null version must get an id of its own. `bucket` has the present settings.
+ *
+ * Race: (1) a user who may only write begins an upload; (2) versioning is enabled; (3) the user completes the upload,
+ * at any later time. Without a new id, it would replace the null version, which versioning protects by then.
+ */
+export function needsOwnId(bucket: Bucket, key: string, versionId: string): boolean {
+  return versionId === NULL_VERSION && modeOf(bucket.versioning, key) === "enabled";
 }
 
 /**

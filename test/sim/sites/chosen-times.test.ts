@@ -33,6 +33,7 @@ const DATED_HEADERS = [
   "x-minio-source-mtime",
   "x-sherd-version-mtime",
 ];
+const EXCLUDED = "<ExcludedPrefixes><Prefix>k</Prefix></ExcludedPrefixes>";
 const AS_REPLICA = { "x-minio-source-replication-request": "true" };
 const VERSION = { versionId: "11111111-1111-4111-8111-111111111111" };
 
@@ -102,8 +103,19 @@ const WRITES: Record<string, (writer: Writer, key: string) => Promise<() => Prom
     writer.send("DELETE", key, VERSION, { ...AS_REPLICA, "x-minio-source-deletemarker": "true" }),
 };
 
-function setVersioning(site: Deployment, status: string): Promise<void> {
-  const document = `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`;
+/** Writes the key "k" with an old time. `during` runs while the body is on its way. */
+function putSlowly(site: Deployment, during: () => Promise<void>) {
+  const by = { accessKey: "root", signal: new AbortController().signal };
+  const chunks = [Buffer.from("x")];
+  const next = () => during().then(() => chunks.pop() ?? null);
+  const body = { sizeBytes: 1, digests: 0, declares: null, next, verify: () => undefined, checksum: () => null };
+  const plain = { conditions: {}, metadata: new Map(), tagging: "", storageClass: "STANDARD", lock: NO_LOCK };
+  const request = { ...plain, internal: new Map(), bucket: BUCKET, key: "k", by, body, modTimeNs: 1n };
+  return site.do(putObject(site.server.objects, request));
+}
+
+function setVersioning(site: Deployment, status: string, more = ""): Promise<void> {
+  const document = `<VersioningConfiguration><Status>${status}</Status>${more}</VersioningConfiguration>`;
   return site.putXml("", { versioning: "" }, document);
 }
 
@@ -154,6 +166,34 @@ test.each(CASES as [string, string, string][])("versioning %s, a rule with %s", 
   world.end();
 });
 
+/** Settings under which a write replaces the null version of the key "k". */
+const UNPROTECTED: Record<string, (site: Deployment) => Promise<void>> = {
+  "no versioning": () => Promise.resolve(),
+  "suspended versioning": (site) => setVersioning(site, "Suspended"),
+  "an excluded prefix": (site) => setVersioning(site, "Enabled", EXCLUDED),
+};
+
+test.each(Object.entries(UNPROTECTED))("a write that began with %s keeps the null version", async (_, prepare) => {
+  const world = new World();
+  const site = await world.add("a");
+  await site.call("PUT", "");
+  await site.admin("PUT", "add-user", { query: { accessKey: "writer" }, sealed: { ...WRITER, policy: "writeonly" } });
+  await prepare(site);
+  await site.put("k", "old");
+  const complete = await new Writer(site).beginUpload("k");
+
+  const { objects } = site.server;
+  const enable = () => objects.buckets.setDocument({ name: BUCKET }, "versioning", VERSIONING_ENABLED);
+  const slow = await putSlowly(site, enable);
+  await complete();
+  await complete();
+
+  const ids = (await site.list())?.map(({ versionId }) => versionId);
+  expect(ids).toEqual([expect.stringMatching(/^[0-9a-f-]{36}$/), slow.versionId ?? "", "null"]);
+  expect([await site.read("k"), await site.read("k", "null")]).toEqual([CONTENT, "old"]);
+  world.end();
+});
+
 test("a file's time is kept only if the bucket still has no versioning when the body has arrived", async () => {
   const world = new World();
   const site = await world.add("a");
@@ -161,14 +201,7 @@ test("a file's time is kept only if the bucket still has no versioning when the 
   const { objects } = site.server;
   const by = { accessKey: "root", signal: new AbortController().signal };
 
-  const timeOfPut = async (during: () => Promise<void>): Promise<bigint> => {
-    const chunks = [Buffer.from("x")];
-    const next = () => during().then(() => chunks.pop() ?? null);
-    const body = { sizeBytes: 1, digests: 0, declares: null, next, verify: () => undefined, checksum: () => null };
-    const plain = { conditions: {}, metadata: new Map(), tagging: "", storageClass: "STANDARD", lock: NO_LOCK };
-    const request = { ...plain, internal: new Map(), bucket: BUCKET, key: "k", by, body, modTimeNs: 1n };
-    return (await site.do(putObject(objects, request))).modTimeNs;
-  };
+  const timeOfPut = async (during: () => Promise<void>) => (await putSlowly(site, during)).modTimeNs;
   const enable = () => objects.buckets.setDocument({ name: BUCKET }, "versioning", VERSIONING_ENABLED);
   expect(await timeOfPut(() => Promise.resolve())).toBe(1n);
   expect(await timeOfPut(enable)).toBeGreaterThan(1n);
