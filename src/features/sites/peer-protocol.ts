@@ -24,6 +24,8 @@ const TIMEOUT_MS = 15_000;
  */
 const PASSWORD_TIMEOUT_MS = 120_000;
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
+/** The names in an entry have less than 2 KiB. */
+const PAGE_ENTRIES = 10_000;
 
 const Amount = z.object({ count: z.number(), bytes: z.number() });
 const Summary = z.object({ site: z.string(), membership: Membership, digests: z.array(z.string()).length(SHARDS) });
@@ -60,9 +62,10 @@ export const PEER_CALLS = {
   adopt: { request: z.object({ membership: Membership, secrets: PairSecrets.optional() }), response: z.object({}) },
   /** `hasNews`: the caller has new records, so the callee should compare too. */
   compare: { request: z.object({ hasNews: z.boolean() }), response: Summary },
+  /** A page of the shard's entries; see `pageOf`. */
   shard: {
-    request: z.object({ shard: z.int().min(0).lt(SHARDS) }),
-    response: z.object({ subjects: z.array(z.tuple([z.string(), SubjectState])) }),
+    request: z.object({ shard: z.int().min(0).lt(SHARDS), from: z.int().min(0) }),
+    response: z.object({ subjects: z.array(z.tuple([z.string(), SubjectState])), next: z.int().nullable() }),
   },
   values: {
     request: z.object({ subjects: z.array(z.string()).max(SUBJECTS_AT_ONCE) }),
@@ -114,6 +117,27 @@ export type PeerCall = keyof typeof PEER_CALLS;
 export type RequestOf<Call extends PeerCall> = z.infer<(typeof PEER_CALLS)[Call]["request"]>;
 export type ResponseOf<Call extends PeerCall> = z.infer<(typeof PEER_CALLS)[Call]["response"]>;
 
+/**
+ * Returns a shard's entries from the position `from` on, and the position of the next page, if any. A shard has no size
+ * limit, because any user can leave removals in it. In one response, it could exceed RESPONSE_BYTES_MAX and fail every
+ * pull. An entry that moves between two pages may be missed. The next pull finds it.
+ */
+export function pageOf(all: Subjects, from: number): ResponseOf<"shard"> {
+  const subjects: [string, SubjectState][] = [];
+  const end = from + PAGE_ENTRIES;
+  let position = 0;
+
+  for (const [subject, { fields, expiresMs }] of all) {
+    const entries = Object.entries(fields);
+    const inPage = entries.slice(Math.max(0, from - position), end - position);
+    if (inPage.length > 0) subjects.push([subject, { fields: Object.fromEntries(inPage), expiresMs }]);
+
+    position += entries.length;
+    if (position > end) return { subjects, next: end };
+  }
+  return { subjects, next: null };
+}
+
 export interface PeerDeps extends RemoteDeps {
   readonly envelope: PasswordEnvelope;
   readonly signal: AbortSignal;
@@ -161,7 +185,15 @@ export class PeerClient implements RemoteRecords {
   }
 
   async shard(shard: number): Promise<Subjects> {
-    return new Map((await this.call("shard", { shard })).subjects);
+    const all = new Map<string, SubjectState>();
+    for (let from: number | null = 0; from !== null; ) {
+      const page: ResponseOf<"shard"> = await this.call("shard", { shard, from });
+      for (const [subject, state] of page.subjects) {
+        all.set(subject, { ...state, fields: { ...all.get(subject)?.fields, ...state.fields } });
+      }
+      from = page.next;
+    }
+    return all;
   }
 
   async values(subjects: readonly string[]): Promise<RecordValues> {

@@ -38,6 +38,8 @@ import {
 /** Subjects in one request, and in one change of a shard. */
 export const SUBJECTS_AT_ONCE = 200;
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
+/** For the entries of one subject. With RESPONSE_BYTES_MAX, it keeps a response below what a peer accepts. */
+const ENTRY_BYTES_MAX = 16 * 1024 * 1024;
 const READS_AT_ONCE = 16;
 
 /**
@@ -195,7 +197,9 @@ export class RecordSync {
     incoming.sort((a, b) => a.rank - b.rank);
     const batches = Map.groupBy(incoming, ({ rank, subject }) => `${rank} ${shardOf(subject)}`);
     for (const batch of batches.values()) {
-      for (const some of chunksOf(batch)) await this.apply(remote, some, result);
+      for (let left of chunksOf(batch)) {
+        while (left.length > 0) left = await this.apply(remote, left, result);
+      }
     }
     return result;
   }
@@ -206,21 +210,30 @@ export class RecordSync {
     return new Map(entries.filter(([field]) => source?.knows(subject, field) === true));
   }
 
-  /** Fetches and applies another site's newer values. All of `batch` belongs to one shard and one source. */
-  private async apply(remote: RemoteRecords, batch: readonly Incoming[], result: SyncResult): Promise<void> {
-    const first = batch[0]?.subject ?? "";
-    const shard = shardOf(first);
-
+  /**
+   * Fetches and applies another site's newer values. All of `batch` belongs to one shard and one source. Returns the
+   * subjects to ask for again. Left to the next pull, they would wait for as long as large ones before them change.
+   */
+  private async apply(remote: RemoteRecords, batch: readonly Incoming[], result: SyncResult): Promise<Incoming[]> {
     // Another node may have applied them since they were listed.
-    const own = await this.ledger.shard(shard);
+    const own = await this.ledger.shard(shardOf(batch[0]?.subject ?? ""));
     const left = batch.filter(
       ({ subject, theirs }) => this.newer(subject, own.get(subject) ?? NO_STATE, theirs).size > 0,
     );
-    if (left.length === 0) return;
+    if (left.length === 0) return [];
 
     const asked = left.map(({ subject }) => subject);
     const sent = await remote.values(asked);
     const subjects = asked.filter((subject) => sent.has(subject));
+    if (subjects.length === 0) return [];
+
+    await this.applySent(subjects, sent, result);
+    return left.filter(({ subject }) => !sent.has(subject));
+  }
+
+  private async applySent(subjects: readonly string[], sent: RecordValues, result: SyncResult): Promise<void> {
+    const first = present(subjects[0], "a subject");
+    const shard = shardOf(first);
 
     using _ = await this.locks.acquire(`${shard}`);
     const writes = new Map<string, SubjectWrite>();
@@ -268,6 +281,7 @@ export class RecordSync {
     await forEachLimit(subjects, READS_AT_ONCE, async (subject) => {
       const state = (await this.ledger.shard(shardOf(subject))).get(subject);
       if (bytes > RESPONSE_BYTES_MAX || state === undefined) return;
+      bytes += JSON.stringify(state).length;
 
       const content = await this.sourceOf(subject).read(subject).catch(asUnreadable);
       if (content === null) return;
@@ -280,7 +294,7 @@ export class RecordSync {
     for (const [shard, some] of Map.groupBy(changed, shardOf)) {
       for (const [subject, sent] of await this.recorded(shard, some, result)) found.set(subject, sent);
     }
-    return found;
+    return new Map([...found].map(([subject, sent]) => [subject, { ...sent, state: sendable(sent.state) }]));
   }
 
   /** Records the local changes of subjects, and returns what it has recorded: nothing if the ledger is unavailable. */
@@ -357,6 +371,17 @@ function writeOf(
     values.set(field, value);
   }
   return { subject, values, expected };
+}
+
+/**
+ * Returns the state, or only its revocations if it is too large to send. A bucket keeps an entry for each expiry rule
+ * that it has had, so whoever may set its rules could otherwise keep a new policy from arriving.
+ */
+function sendable(state: SubjectState): SubjectState {
+  if (JSON.stringify(state).length <= ENTRY_BYTES_MAX) return state;
+
+  const revocations = Object.entries(state.fields).filter(([, { revocation }]) => revocation !== undefined);
+  return { fields: Object.fromEntries(revocations) };
 }
 
 function* chunksOf<T>(items: readonly T[]): Generator<readonly T[]> {

@@ -3,7 +3,7 @@ import { unlessMalformed } from "#base/core/format-error.ts";
 import { validated } from "#base/core/formats/validated.ts";
 import { isUnrestricted } from "#domain/iam/principal.ts";
 import { backlogFor } from "#features/sites/peer-backlog.ts";
-import { PEER_CALLS, type PeerCall, type RequestOf, type ResponseOf } from "#features/sites/peer-protocol.ts";
+import { PEER_CALLS, type PeerCall, pageOf, type RequestOf, type ResponseOf } from "#features/sites/peer-protocol.ts";
 import { hashOf } from "#features/sites/records.ts";
 import { describeSite } from "#features/sites/site-changes.ts";
 import type { PeerState } from "#features/sites/site-group.ts";
@@ -32,9 +32,9 @@ const HANDLERS: Handlers = {
     if (hasNews) callerOf(call)?.loop.wake();
     return call.context.sites.requireGroup().summary();
   },
-  shard: async ({ context }, { shard }) => ({
-    subjects: [...(await context.sites.requireGroup().sync.ledger.shard(shard))],
-  }),
+  async shard({ context }, { shard, from }) {
+    return pageOf(await context.sites.requireGroup().sync.ledger.shard(shard), from);
+  },
   async values({ context }, { subjects }) {
     const sent = await context.sites.requireGroup().values(subjects);
     return { values: [...sent].map(([subject, { state, values }]) => [subject, state, [...values]]) };
