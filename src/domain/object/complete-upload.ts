@@ -15,7 +15,6 @@ import {
 } from "#base/codec/checksum.ts";
 import type { Bucket } from "#domain/bucket/catalog.ts";
 import type { StoredVersion, UploadPart, UploadState } from "#store/erasure/store.ts";
-import { uuidOfHex } from "#store/storage/xl-meta/uuid.ts";
 import { encryptionInfo } from "./coding/content.ts";
 import { completionCoding, isCiphertextUpload, maySeeChecksums, shownPartEtags } from "./coding/upload-coding.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
@@ -250,7 +249,8 @@ async function uploadToComplete(ctx: ObjectContext, request: CompleteUploadReque
 
   // The id is not random, because concurrent Completes on two nodes must make the same version.
   const hex = createHash("sha256").update(state.ref.uploadId).digest("hex");
-  return { ...state, versionId: uuidOfHex(`${hex.slice(0, 12)}4${hex.slice(13, 16)}8${hex.slice(17, 32)}`) };
+  const id = `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20, 32)}`;
+  return { ...state, versionId: id };
 }
 
 function requireSize({ objectSizeBytes }: CompleteUploadRequest, sizeBytes: number): void {
