@@ -39,7 +39,7 @@ test("a large shard is listed in pages [slow]", async () => {
   await addRemovals(a, 10_001, 1);
 
   const first = await b.do(clientOf(b).call("shard", { shard: SHARD, from: 0 }));
-  expect(first.next).not.toBeNull();
+  expect(first.next).toBe(10_000);
   expect(await b.do(clientOf(b).shard(SHARD))).toEqual(await a.do(syncOf(a).ledger.shard(SHARD)));
   world.end();
 });
