@@ -179,3 +179,12 @@ test.each([{ sub: "x" }, {}])("a key with the claims %j does not go to who gets 
   expect(iamOf(a).find("of-later-root")).toBeNull();
   world.end();
 });
+
+test("an import skips the policies of an empty name, and attaches the others", async () => {
+  const { world, a } = await prepared();
+  await importFiles(a, a.root, { "user_mappings.json": { "": { policy: "caller" }, anna: { policy: "caller" } } });
+
+  const { state } = iamOf(a);
+  expect([state.mapped("user", ""), state.mapped("user", "anna")]).toEqual([[], ["caller"]]);
+  world.end();
+});

@@ -253,6 +253,7 @@ async function importMapping(
   policies: readonly string[],
 ): Promise<void> {
   const { state } = change;
+  if (name === "") throw new IamError("InvalidArgument", "The name of a user or group must not be empty.");
   requireAttachingNotDenied(call);
   requireRightsInPolicies(call, [...policies, ...state.mapped(kind, name)]);
 
