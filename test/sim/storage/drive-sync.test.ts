@@ -171,6 +171,16 @@ describe.each([
   });
 });
 
+test("on a network file system, the folders that a start has created above the drive survive a power cut", async () => {
+  const disk = SimulatedDisk.create(codec, 1, [ROOT]);
+  disk.setSyncMode("remote");
+  const root = `${ROOT}/new/data`;
+  await disk.run([step.mkdirPath(root, ROOT)]);
+  expect(await (await DriveSync.open({ disk, clock: new SimulatedClock(), root })).run()).toBe(0);
+
+  for (let seed = 0; seed < CUTS; seed++) expect(disk.afterCrash(seed, "any").tree(ROOT)).toContain("new/data/");
+});
+
 describe("on FUSE", () => {
   const FUSE: Layout = { name: "FUSE", mode: "fuse" };
 

@@ -101,7 +101,13 @@ export class DriveSync {
 
   /** Finds out what syncfs covers on a drive. Writes nothing, and never fails: in doubt, syncfs covers nothing. */
   static async open(options: DriveSyncOptions): Promise<DriveSync> {
-    return new DriveSync(options, await reachOf(options));
+    const driveSync = new DriveSync(options, await reachOf(options));
+
+    // This start may have created the root, such as the inner slot of a resize, and the folders above it.
+    if (driveSync.device === null) {
+      for (const folder of await foldersAbove(options)) driveSync.noted.set(folder, false);
+    }
+    return driveSync;
   }
 
   /** The device that syncfs covers, as stat reports it. Null: `disk` notes every change instead. */
@@ -264,6 +270,19 @@ export class DriveSync {
       this.noted.set(directory, false);
     }
   }
+}
+
+/** Lists the folders above the drive's root that are on the same file system. */
+async function foldersAbove({ disk, root }: DriveSyncOptions): Promise<string[]> {
+  const own = await stat(disk, root);
+  const folders: string[] = [];
+
+  for (const folder of directoriesUpTo(parentOf(root), "/")) {
+    const { error, device } = await stat(disk, folder);
+    if (error !== 0 || device !== own.device) break;
+    folders.push(folder);
+  }
+  return folders;
 }
 
 /** Compares the file systems of the drive's root and of the folders that hold the commit log and the key index. */
