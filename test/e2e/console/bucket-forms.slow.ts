@@ -48,7 +48,7 @@ test("what expires in a bucket with the default settings leaves neither versions
   await button(page, "Cancel").click();
 
   await page.goto(`${web.url}#/buckets?create=1`);
-  await fill(page, { "Bucket name": "scratch" });
+  await fill(page, { "Bucket name": "scratch", "Remove old versions after days": "" });
   await accepts(page, "create-bucket", () => page.url().endsWith("/scratch/"));
   await link(page, "Lifecycle").click();
 

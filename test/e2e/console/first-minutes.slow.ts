@@ -87,10 +87,11 @@ test("bucket, upload, application key, own root credentials, links, an expiry ru
   expect((await download()).text).toBe(CONTENT);
 
   await link(page, "Lifecycle").click();
+  await sees(page, "All files: old versions are removed after 30 days; leftover delete markers are removed.");
   await button(page, "Add rule").click();
   await fill(page, { "Folder or prefix": "tmp/", "After days": "7" });
   await accepts(page, "add-lifecycle-rule", () => page.getByRole("dialog").isHidden());
-  await sees(page, "deleted after 7 days; old versions are removed after 30 days.");
+  await sees(page, "deleted after 7 days; another rule removes the old versions.");
 
   await link(page, "Health").click();
   await sees(page, "These 4 drives are one disk: if it fails, all data is lost.");
