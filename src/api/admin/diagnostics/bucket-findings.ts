@@ -10,7 +10,8 @@ const NAMED_MAX = 5;
 
 /**
  * Returns one finding for all quotas that admit every write because their bucket's usage is unknown, or none. The
- * finding does not change the store's state, because no data is at risk. Throws QuorumError if the buckets or their settings cannot be read.
+ * finding does not change the store's state, because no data is at risk. Throws QuorumError if the buckets or
+ * their settings cannot be read.
  */
 export async function quotaFindings(pools: Pools, buckets: Pick<BucketCatalog, "list">): Promise<Finding[]> {
   if (pools.options.isReadOnly === true) return [];

@@ -53,6 +53,7 @@ function withPlaceholder(catalog: Buckets, placeholder: Bucket, unreadable: Unre
     remove: (name) => catalog.remove(name),
     changes: catalog.changes,
     list: refuse,
+    stillDamaged: refuse,
     create: refuse,
     replace: refuse,
     keep: refuse,
