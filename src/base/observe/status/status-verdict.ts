@@ -3,6 +3,7 @@
 import { bytesText } from "#base/core/formats/bytes-text.ts";
 import { counted } from "#base/core/formats/counted.ts";
 import { durationText } from "../progress.ts";
+import { isShortOfInodes } from "./inode-shortage.ts";
 import {
   type Finding,
   type QueueKind,
@@ -285,11 +286,6 @@ function lostProblems({ lostVersions }: StatusFacts): Problem[] {
   if (lostVersions === 0) return [];
   const text = `Too few shards are left of ${counted(lostVersions, "object version")}.`;
   return [{ text, action: "sherd lost lists the versions. Restore them from a backup or a replica, or delete them." }];
-}
-
-/** Whether a drive has run out of inodes. Its free bytes then count as other files, so neither should be shown. */
-export function isShortOfInodes({ drives }: Pick<StatusFacts, "drives">): boolean {
-  return drives.some(({ lacksInodes }) => lacksInodes === true);
 }
 
 function spaceProblems(facts: StatusFacts): Problem[] {

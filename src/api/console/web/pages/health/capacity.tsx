@@ -1,6 +1,6 @@
 /** What takes the space and, with a week of history, when it will reach 90 %. */
+import { isShortOfInodes } from "#base/observe/status/inode-shortage.ts";
 import type { StatusSummary } from "#base/observe/status/status-summary.ts";
-import { isShortOfInodes } from "#base/observe/status/status-verdict.ts";
 import { ApiError } from "../../api/errors.ts";
 import { useHistory } from "../../api/status.ts";
 import { type Growth, growthOf } from "../../charts/forecast.ts";
