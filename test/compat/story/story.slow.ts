@@ -38,7 +38,7 @@ interface Story {
   /** What the store must have. A step that changes the store on purpose changes this too. */
   readonly expected: Inventory;
   /** Completes the encrypted upload that was left open on MinIO. */
-  readonly completeUpload: (s3: S3Client) => Promise<unknown>;
+  readonly completeUpload: (s3: S3Client) => Promise<{ readonly headers: Headers }>;
 }
 
 const STEPS = [
@@ -238,9 +238,11 @@ async function retireMasterKey({ operator, setup, expected, completeUpload }: St
     "first: needed by 1 open upload\n",
   );
 
-  await completeUpload(operator.s3("store"));
+  // Site replication has enabled versioning since the upload began, so it becomes a version with an id.
+  const { headers } = await completeUpload(operator.s3("store"));
+  const late = `/logs/late ${headers.get("x-amz-version-id")}`;
   const unlabelled = { metadata: "", tags: "", lock: "", masterKey: null };
-  expected.versions["/logs/late null"] = { ...unlabelled, sha256: sha256(PLAINTEXT), encryption: "AES256" };
+  expected.versions[late] = { ...unlabelled, sha256: sha256(PLAINTEXT), encryption: "AES256" };
 
   expect(await operator.mc("admin kms key retire store first")).toContain("first: not needed");
   for (const version of Object.values(expected.versions)) {
